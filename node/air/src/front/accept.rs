@@ -6,7 +6,10 @@ use autoradio_process::{accept_errors::Accepting, connection_limits::ConnectionL
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::connection::{Front, serve};
+use super::{
+    connection::{Front, serve},
+    transport::Transport,
+};
 
 /// A connection that is silent is probed after this and each further `KEEP_ALIVE_EVERY`; a machine that died without a
 /// word is noticed this way while nothing is written.
@@ -53,7 +56,7 @@ pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpL
         let (front, stop) = (front.clone(), stop.clone());
         front.context().tasks.clone().spawn(async move {
             tokio::select! {
-                () = serve(front, stream, from, guest.clone()) => {}
+                () = serve(front, Transport::Plain(stream), from, guest.clone()) => {}
                 () = guest.must_go() => tracing::debug!(%from, "a silent connection gave way"),
                 () = stop.cancelled() => {}
             }

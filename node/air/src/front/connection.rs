@@ -19,7 +19,6 @@ use autoradio_process::connection_limits::{Fair, Guest, Seldom};
 use bytes::BytesMut;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     time::timeout,
 };
 
@@ -27,6 +26,7 @@ use super::{
     FrontError,
     auth::{Auth, Sender},
     date, listener, metadata, pages, playlist, source,
+    transport::Transport,
 };
 use crate::{context::Context, origin::Claims};
 
@@ -144,7 +144,7 @@ impl Front {
 
 /// A request and its connection.
 pub(super) struct Request {
-    pub(super) stream: TcpStream,
+    pub(super) stream: Transport,
     pub(super) from: SocketAddr,
     /// Its place, from which it has to go while it neither listens nor sends.
     pub(super) guest: Arc<Guest>,
@@ -166,7 +166,7 @@ impl Request {
     }
 }
 
-async fn answer(stream: &mut TcpStream, bytes: &[u8]) -> Result<(), FrontError> {
+async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
     let written = async {
         stream.write_all(bytes).await?;
         stream.shutdown().await?;
@@ -188,7 +188,7 @@ async fn answer(stream: &mut TcpStream, bytes: &[u8]) -> Result<(), FrontError> 
 }
 
 /// Serves a connection.
-pub(super) async fn serve(front: Front, mut stream: TcpStream, from: SocketAddr, guest: Arc<Guest>) {
+pub(super) async fn serve(front: Front, mut stream: Transport, from: SocketAddr, guest: Arc<Guest>) {
     let served = match timeout(HEAD_LIMIT, read_head(&mut stream)).await {
         // Idle ones end here without a word, as do port scanners.
         Err(_) => Err(FrontError::Slow { what: "sending the head" }),
@@ -213,7 +213,7 @@ enum Head {
     Gone,
 }
 
-async fn read_head(stream: &mut TcpStream) -> Result<Head, FrontError> {
+async fn read_head(stream: &mut Transport) -> Result<Head, FrontError> {
     let mut whole = BytesMut::with_capacity(1024);
     loop {
         if whole.capacity() == whole.len() {
@@ -237,7 +237,7 @@ type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
 /// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
 fn dispatch(
     front: Front,
-    stream: TcpStream,
+    stream: Transport,
     (from, guest): (SocketAddr, Arc<Guest>),
     head: RequestHead,
     mut whole: BytesMut,

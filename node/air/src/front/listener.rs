@@ -13,7 +13,6 @@ use bytes::{Bytes, BytesMut};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     time::{Instant, sleep, timeout},
 };
 
@@ -23,6 +22,7 @@ use super::{
     connection::{Front, Request},
     date,
     player::Player,
+    transport::Transport,
 };
 use crate::{
     context::Context,
@@ -237,7 +237,7 @@ impl Drop for Counted {
 
 /// A listener that was let in.
 struct Listener {
-    stream: TcpStream,
+    stream: Transport,
     listening: Listening,
     head: Vec<u8>,
     icy: Option<Box<IcyInserter>>,
@@ -291,7 +291,7 @@ impl Listener {
 
 /// The chunk after `number`; waits for it as long as listeners of this mount are held.
 async fn next(
-    stream: &mut TcpStream,
+    stream: &mut Transport,
     listening: &mut Listening,
     number: u64,
     hold: Duration,
@@ -315,7 +315,7 @@ async fn next(
 }
 
 /// Returns when the player is gone, or says things that no player says.
-async fn hangs_up(stream: &mut TcpStream) {
+async fn hangs_up(stream: &mut Transport) {
     let mut left = CHATTER_BYTES_MAX;
     let mut over = [0; 64];
     while let Ok(read) = stream.read(&mut over).await {
@@ -337,7 +337,7 @@ fn with_titles(icy: &mut Option<Box<IcyInserter>>, chunk: &Chunk) -> Bytes {
     joined.freeze()
 }
 
-async fn write(stream: &mut TcpStream, bytes: &[u8], sent: &Counter) -> Result<(), Ended> {
+async fn write(stream: &mut Transport, bytes: &[u8], sent: &Counter) -> Result<(), Ended> {
     match timeout(WRITE_LIMIT, stream.write_all(bytes)).await {
         Ok(Ok(())) => {
             sent.inc_by(bytes.len() as u64);

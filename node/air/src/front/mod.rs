@@ -16,6 +16,7 @@ mod player;
 mod playlist;
 mod renew;
 mod source;
+mod transport;
 
 use std::net::SocketAddr;
 

@@ -9,12 +9,11 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use tokio::{
-    io::{AsyncReadExt, join},
-    net::TcpStream,
+    io::{AsyncReadExt, join, split},
     time::timeout,
 };
 
-use super::{FrontError, connection::Front};
+use super::{FrontError, connection::Front, transport::Transport};
 
 /// How long a page may take, its reader included.
 const PAGE_LIMIT: Duration = Duration::from_secs(30);
@@ -22,8 +21,8 @@ const PAGE_LIMIT: Duration = Duration::from_secs(30);
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
 
 /// Serves one page.
-pub(super) async fn serve(front: &Front, stream: TcpStream, read: Bytes) -> Result<(), FrontError> {
-    let (from, to) = stream.into_split();
+pub(super) async fn serve(front: &Front, stream: Transport, read: Bytes) -> Result<(), FrontError> {
+    let (from, to) = split(stream);
     let io = TokioIo::new(join(Cursor::new(read).chain(from), to));
     let mut builder = http1::Builder::new();
     // The next request on the connection may be for a stream, which is not hyper's.

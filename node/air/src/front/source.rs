@@ -39,7 +39,9 @@ const STATION: [&str; 5] = ["name", "description", "genre", "url", "public"];
 /// Serves a source until it ends.
 pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
     let ctx = front.context().clone();
-    SockRef::from(&request.stream).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+    if let Some(socket) = request.stream.socket() {
+        SockRef::from(socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+    }
     let admitted = admit(&front, &request, &mount).await;
     let Admitted { live, seat, titles, origin, login, on_air, transcoder: _transcoder } = match admitted {
         Ok(admitted) => admitted,
