@@ -20,6 +20,10 @@ const LAST_TASKS: Duration = Duration::from_millis(500);
 /// The program `autoradio-node`.
 #[must_use]
 pub fn main() -> ExitCode {
+    if let Err(error) = autoradio_process::inherited::adopt() {
+        log::say(format_args!("the descriptors that LISTEN_FDS tells of cannot be taken: {error}; see who sets it"));
+        return ExitCode::FAILURE;
+    }
     autoradio_cluster::tls::install_provider();
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let variable = |name: &str| std::env::var(name).ok();

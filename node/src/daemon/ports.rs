@@ -3,7 +3,7 @@
 use std::{io::ErrorKind, net::SocketAddr, time::Duration};
 
 use autoradio_cluster::server;
-use autoradio_process::port_owner;
+use autoradio_process::{inherited, port_owner};
 use tokio::{net::TcpListener, time::Instant};
 
 use super::StartError;
@@ -23,7 +23,7 @@ pub(super) async fn bind_all(
     let deadline = Instant::now() + PORT_PATIENCE;
     for &addr in addrs {
         listeners.push(loop {
-            match server::bind(addr) {
+            match bind(addr) {
                 Ok(listener) => break listener,
                 Err(error) if error.kind() == ErrorKind::AddrInUse && Instant::now() < deadline => {
                     tokio::time::sleep(LOOK_EVERY).await;
@@ -40,6 +40,11 @@ pub(super) async fn bind_all(
         });
     }
     Ok(listeners)
+}
+
+/// The socket that this process was started with, or a new one.
+fn bind(addr: SocketAddr) -> std::io::Result<TcpListener> {
+    inherited::tcp_listener(addr)?.map_or_else(|| server::bind(addr), TcpListener::from_std)
 }
 
 #[cfg(test)]
