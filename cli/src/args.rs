@@ -7,6 +7,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use crate::{
     dj::{DjCommand, SourceCommand},
     duration, exit,
+    files::FileCommand,
     keep::{NodeCommand, RaftCommand},
     mount_settings::{SETTINGS, Settings, TranscodeArgs},
 };
@@ -170,6 +171,8 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: SourceCommand,
     },
+    #[command(flatten)]
+    File(FileCommand),
     /// Where listeners are sent
     Route {
         #[command(subcommand)]

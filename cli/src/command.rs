@@ -63,6 +63,7 @@ impl Session {
             }
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
+            Command::File(command) => self.file(command).await,
             Command::Route { command: RouteCommand::Explain { ip, mount } } => self.explain_route(*ip, mount).await,
             Command::ListMounts => self.list().await,
             Command::ShowMount { name } => self.show(name).await,

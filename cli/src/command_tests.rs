@@ -1,9 +1,10 @@
 use std::{error::Error, path::PathBuf};
 
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjReply, DeleteDjRequest, DeleteMountReply, DjReply, ExplainRouteReply, ExplainRouteRequest,
-    KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest, ListMountsReply, ListSettingsReply,
-    ListSettingsRequest, SetDrainedReply, SetSettingRequest, SettingInfo, StatusReply,
+    CreateDjRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteMountReply, DjReply,
+    ExplainRouteReply, ExplainRouteRequest, KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest,
+    ListFilesReply, ListFilesRequest, ListMountsReply, ListSettingsReply, ListSettingsRequest, PutFileReply,
+    PutFileRequest, SetDrainedReply, SetSettingRequest, SettingInfo, StatusReply, TakeOverReply, TakeOverRequest,
     admin_server::{self, AdminServer},
 };
 use tokio_stream::wrappers::UnixListenerStream;
@@ -64,6 +65,22 @@ impl admin_server::Admin for Daemon {
     }
 
     async fn delete_dj(&self, _: Request<DeleteDjRequest>) -> Answer<DeleteDjReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn take_over(&self, _: Request<TakeOverRequest>) -> Answer<TakeOverReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn put_file(&self, _: Request<PutFileRequest>) -> Answer<PutFileReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn list_files(&self, _: Request<ListFilesRequest>) -> Answer<ListFilesReply> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn delete_file(&self, _: Request<DeleteFileRequest>) -> Answer<DeleteFileReply> {
         Err(Status::unimplemented(""))
     }
 

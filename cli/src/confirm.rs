@@ -13,6 +13,7 @@ use crate::{
     clean,
     dj::{DjCommand, SourceCommand},
     error::CliError,
+    files::FileCommand,
     keep::NodeCommand,
 };
 
@@ -72,6 +73,9 @@ fn question(command: &Command) -> Option<Question> {
             let (mount, name) = (clean::line(mount), clean::line(name));
             (format!("dj delete {mount} {name}"), format!("Let {name} send to {mount} no more, and cut him off?"), yes)
         }
+        Command::File(FileCommand::Delete { name, yes }) => {
+            (format!("delete-file {}", clean::line(name)), "Delete the file on all nodes?".into(), yes)
+        }
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
             let mount = clean::line(mount);
             (format!("source kick {mount}"), format!("Cut off the source of {mount}?"), yes)
@@ -85,9 +89,8 @@ fn question(command: &Command) -> Option<Question> {
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
-        | Command::Cluster {
-            command: ClusterCommand::Show | ClusterCommand::Set { .. } | ClusterCommand::Unset { .. },
-        }
+        | Command::Cluster { command: ClusterCommand::Show | ClusterCommand::Set { .. } }
+        | Command::Cluster { command: ClusterCommand::Unset { .. } }
         | Command::Node(NodeCommand::List)
         | Command::User { command: UserCommand::Add { .. } | UserCommand::List }
         | Command::Status { .. }
@@ -95,6 +98,8 @@ fn question(command: &Command) -> Option<Question> {
         | Command::CreateTranscodingMount { .. }
         | Command::Dj { .. }
         | Command::Route { .. }
+        | Command::Source { command: SourceCommand::Takeover { .. } }
+        | Command::File(FileCommand::Put { .. } | FileCommand::List)
         | Command::ListMounts
         | Command::ShowMount { .. }
         | Command::EditMount { .. }

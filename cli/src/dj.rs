@@ -2,7 +2,9 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use autoradio_proto::admin::{CreateDjRequest, DeleteDjRequest, DjInfo, KickSourceRequest, ListDjsRequest};
+use autoradio_proto::admin::{
+    CreateDjRequest, DeleteDjRequest, DjInfo, KickSourceRequest, ListDjsRequest, TakeOverRequest,
+};
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -54,6 +56,14 @@ pub(crate) enum DjCommand {
 /// What to do with a source.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
+    /// Give the mount to somebody, whatever the priorities are; who is on air waits in his connection, and gets it back
+    #[command(after_help = "Example: radioctl source takeover /live.ogg anna")]
+    Takeover {
+        /// The mount's path
+        mount: String,
+        /// A dj, or the mount's own user
+        name: String,
+    },
     /// End the source that is on air; its encoder may come back
     Kick {
         /// The mount's path
@@ -148,8 +158,23 @@ impl Session {
     }
 
     pub(crate) async fn source(&self, command: &SourceCommand) -> Result<Outcome, CliError> {
-        let SourceCommand::Kick { mount, .. } = command;
-        let request = KickSourceRequest { mount: mount.clone() };
+        match command {
+            SourceCommand::Takeover { mount, name } => self.take_over(mount, name).await,
+            SourceCommand::Kick { mount, .. } => self.kick(mount).await,
+        }
+    }
+
+    async fn take_over(&self, mount: &str, user: &str) -> Result<Outcome, CliError> {
+        let ask =
+            async |mut admin: Admin| admin.take_over(TakeOverRequest { mount: mount.into(), user: user.into() }).await;
+        let open_ms = self.ask(&format!("source takeover {mount} {user}"), Effect::Changes, ask).await?.open_ms;
+        let (path, who, open) = (clean::line(mount), clean::line(user), duration::show(Duration::from_millis(open_ms)));
+        let said = || format!("{path} goes to {who}: now if that encoder waits, else when it comes within {open}.\n");
+        Ok(self.done(said, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
+    }
+
+    async fn kick(&self, mount: &str) -> Result<Outcome, CliError> {
+        let request = KickSourceRequest { mount: mount.into() };
         let ask = async |mut admin: Admin| admin.kick_source(request).await;
         let source = self.ask(&format!("source kick {mount}"), Effect::Changes, ask).await?.source;
         let said = || format!("The source of {} is cut off: {}.\n", clean::line(mount), clean::line(&source));

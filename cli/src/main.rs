@@ -9,6 +9,7 @@ mod dj;
 mod duration;
 mod error;
 mod exit;
+mod files;
 mod json;
 mod keep;
 mod login;

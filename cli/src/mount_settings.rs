@@ -5,7 +5,7 @@ use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use crate::duration;
 
 /// Names that `--clear` takes.
-pub(crate) const SETTINGS: [&str; 11] = [
+pub(crate) const SETTINGS: [&str; 12] = [
     "burst",
     "hold",
     "max-listeners",
@@ -16,6 +16,7 @@ pub(crate) const SETTINGS: [&str; 11] = [
     "url",
     "fallback",
     "fallback-after",
+    "silence-after",
     "relay",
 ];
 
@@ -46,12 +47,15 @@ pub(crate) struct Settings {
     /// Its web site
     #[arg(long)]
     pub(crate) url: Option<String>,
-    /// What is heard while no source sends: a mount of the same format, or silence; several, by commas, in order
-    #[arg(long, value_name = "MOUNT|silence", value_delimiter = ',')]
+    /// What is heard while no source sends: a mount of the same format, a file (put-file), or silence; several, by commas, in order
+    #[arg(long, value_name = "MOUNT|file:NAME|silence", value_delimiter = ',')]
     pub(crate) fallback: Vec<String>,
     /// How long the source is away before that [default: 2s]
     #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
     pub(crate) fallback_after: Option<u32>,
+    /// Report a source whose sound is silent or frozen for so long, such as 15s, and play the fallback meanwhile; needs ffmpeg
+    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
+    pub(crate) silence_after: Option<u32>,
     #[command(flatten)]
     pub(crate) relay: RelayArgs,
 }
@@ -132,6 +136,7 @@ impl Settings {
             url: self.url.clone(),
             fallback: self.fallback.clone(),
             fallback_after_ms: self.fallback_after,
+            silence_after_ms: self.silence_after,
             relay: self.relay.to_wire(),
             transcode: None,
         }
@@ -149,6 +154,7 @@ impl Settings {
             "url" => self.url.is_some(),
             "fallback" => !self.fallback.is_empty(),
             "fallback-after" => self.fallback_after.is_some(),
+            "silence-after" => self.silence_after.is_some(),
             "relay" => self.relay.to_wire().is_some(),
             _ => false,
         }

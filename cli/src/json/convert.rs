@@ -95,6 +95,7 @@ impl From<wire::MountSettings> for Settings {
             url: it.url,
             fallback: it.fallback,
             fallback_after_ms: it.fallback_after_ms,
+            silence_after_ms: it.silence_after_ms,
             relay: it.relay.map(Into::into),
             transcode: it.transcode.map(Into::into),
         }

@@ -148,6 +148,8 @@ pub(crate) struct Settings {
     fallback: Vec<String>,
     /// How long the source is away before that.
     fallback_after_ms: Option<u32>,
+    /// How long its sound may be silent.
+    silence_after_ms: Option<u32>,
     /// Where it is fetched from.
     relay: Option<Relay>,
     /// What it is made of.

@@ -1,6 +1,7 @@
 //! What people read: from replies to text. Pure.
 
 mod dj;
+mod files;
 mod keep;
 mod mount;
 mod people;
@@ -15,6 +16,7 @@ mod units;
 pub(crate) mod example;
 
 pub(crate) use dj::{djs, new_dj};
+pub(crate) use files::files;
 pub(crate) use keep::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, list, reset, show};
 pub(crate) use people::{added, audit, renewed, users};

@@ -202,6 +202,7 @@ fn settings(username: &str, settings: &MountSettings) -> Vec<(&'static str, Stri
     rows.extend(texts.into_iter().filter_map(|(name, text)| text.clone().map(|text| (name, text))));
     rows.extend(said("fallback", &settings.fallback.join(", ")));
     rows.extend(time(settings.fallback_after_ms).map(|time| ("fallback-after", time)));
+    rows.extend(time(settings.silence_after_ms).map(|time| ("silence-after", time)));
     if let Some(RelaySettings { urls, on_demand, allow_private }) = &settings.relay {
         let on_demand = if *on_demand { ", on demand" } else { "" };
         let private = if *allow_private { ", private addresses allowed" } else { "" };

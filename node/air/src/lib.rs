@@ -17,6 +17,7 @@ mod metrics;
 pub mod onair;
 mod origin;
 mod parts;
+mod problems;
 mod relay;
 mod tap;
 mod transcode;

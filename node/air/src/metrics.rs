@@ -5,7 +5,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use crate::icecast_state::SharedState;
+use crate::{icecast_state::SharedState, problems::Problems};
 
 /// What is counted of sources, listeners and sound.
 #[derive(Debug, Default)]
@@ -22,6 +22,12 @@ pub struct Metrics {
     pub sources_total: Counter,
     /// Source requests refused (401, 403, 404).
     pub sources_refused_total: Counter,
+    /// Times that a source's sound was silent for longer than its mount's `--silence-after`.
+    pub sources_silent_total: Counter,
+    /// Times that a source of such a mount stayed connected, and sent nothing.
+    pub sources_frozen_total: Counter,
+    /// What is wrong with mounts here.
+    pub problems: Problems,
     /// Bytes received from sources.
     pub received_bytes_total: Counter,
     /// Times that a new epoch continued the logical stream without a second header.
@@ -48,6 +54,8 @@ impl Metrics {
             ("sent_bytes", "Bytes sent to listeners", &self.sent_bytes_total),
             ("sources", "Sources accepted", &self.sources_total),
             ("sources_refused", "Source requests refused", &self.sources_refused_total),
+            ("sources_silent", "Times that a source's sound fell silent", &self.sources_silent_total),
+            ("sources_frozen", "Times that a connected source stopped sending", &self.sources_frozen_total),
             ("received_bytes", "Bytes received from sources", &self.received_bytes_total),
             ("splices_continued", "Epochs that continued the logical stream", &self.splices_continued_total),
             ("splices_new_chain", "Epochs that began a new chain", &self.splices_new_chain_total),

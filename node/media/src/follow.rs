@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{Change, Container, FrameKind, MountLog, Parser};
+use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, webm::setup::Setup};
 
 /// Frames that are looked at: enough to be in sync.
 const FRAMES: usize = 4;
@@ -28,6 +28,40 @@ impl Format {
         Some(Self { content_type, header, frames })
     }
 
+    /// What a file is heard in, by its first bytes; `None` where they have no sound.
+    #[must_use]
+    pub fn of_file(content_type: &str, start: &Bytes) -> Option<Self> {
+        let (mut parser, mut header) = (Parser::new(content_type), None);
+        let mut cuts = start.chunks(4_096).flat_map(|bytes| parser.push(&start.slice_ref(bytes)));
+        while let Cut { kind: FrameKind::Header, data, .. } = cuts.next()? {
+            header = Some(data);
+        }
+        let frames = if header.is_some() { String::new() } else { without_bit_rate(&parser) };
+        Some(Self { content_type: content_type.to_owned(), header, frames })
+    }
+
+    /// For people: `ogg vorbis 44100 Hz stereo`.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let Some(header) = &self.header else { return self.frames.clone() };
+        match Container::of_mime(&self.content_type) {
+            Container::Ogg => {
+                let codecs = streams(header).into_iter().map(|stream| stream.codec.describe());
+                format!("ogg {}", codecs.filter(|codec| !codec.is_empty()).collect::<Vec<_>>().join(" + "))
+            }
+            Container::WebM => Setup::of_header(header).map(|setup| setup.describe()).unwrap_or_default(),
+            _ => {
+                let mut parser = Parser::new(&self.content_type);
+                parser.push(header);
+                parser.describe()
+            }
+        }
+    }
+
+    pub(crate) fn header(&self) -> Option<&[u8]> {
+        self.header.as_deref()
+    }
+
     /// Whether who hears this can go on with the other, whatever the player.
     #[must_use]
     pub fn can_go_on_with(&self, other: &Self) -> bool {
@@ -49,8 +83,12 @@ fn format(log: &MountLog, content_type: &str) -> String {
     let newest: Vec<_> = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).take(FRAMES).collect();
     newest.into_iter().rev().for_each(|frame| drop(parser.push(&frame.data)));
     parser.finish();
+    without_bit_rate(&parser)
+}
+
+/// The bit rate may change at any frame.
+fn without_bit_rate(parser: &Parser) -> String {
     let described = parser.describe();
-    // Without the bit rate, which may change at any frame.
     let without = described.strip_suffix(" kbit/s").and_then(|described| described.rsplit_once(' '));
     without.map_or(described.as_str(), |(codec, _)| codec).to_owned()
 }

@@ -3,7 +3,9 @@
 mod adts;
 mod change;
 mod codec;
+mod dead_air;
 mod detect;
+mod encoding;
 mod error;
 mod follow;
 mod frame;
@@ -27,7 +29,9 @@ mod webm_splice;
 
 pub use change::Change;
 pub use codec::Container;
+pub use dead_air::DeadAir;
 pub use detect::{Detected, Detector};
+pub use encoding::Encoding;
 pub use error::LogError;
 pub use follow::Format;
 pub use frame::{Cut, Frame, FrameKind, Position};

@@ -14,6 +14,9 @@ use crate::{
 /// How long a mount is without a source before its fallback is heard, unless it is set.
 pub const AFTER: Duration = Duration::from_secs(2);
 
+/// What a fallback's claim says for its source where one is connected to that node, whose sound is silent.
+pub const DEAD_AIR: &str = "fallback for dead air";
+
 /// Mounts are made of others over so many at most; longer chains are refused when they are made.
 const CHAIN_MAX: usize = 16;
 
@@ -54,7 +57,7 @@ pub fn has_source(view: &ClusterView, catalog: &Catalog, mount: &MountName) -> b
 pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
     let other = mount.fallback.iter().filter_map(|fallback| match fallback {
         Fallback::Mount(other) => Some(other),
-        Fallback::Silence => None,
+        Fallback::File(_) | Fallback::Silence => None,
     });
     for other in other {
         if other == name {

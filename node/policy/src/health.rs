@@ -146,6 +146,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         problems.push(format!("{who}'s clock is {off}. Set it, and let it be kept right: timedatectl set-ntp true."));
     }
     problems.extend(dns_problem(view, id, &heard.load.dns).map(|problem| format!("{who} {problem}")));
+    problems.extend(heard.load.mount_problems.iter().map(|problem| format!("{who}: {problem}.")));
     let icecast = heard.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
         problems.push(format!("Icecast on {who} is not running: {icecast}. The node's own port serves all the same."));

@@ -91,6 +91,11 @@ pub struct Load {
     pub clock_ms: u64,
     /// The nodes whose port for other nodes this one does not reach.
     pub unreached: BTreeMap<NodeId, Unreached>,
+    /// What is wrong with mounts there (dead air, a file that cannot be made ready), a sentence each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mount_problems: Vec<String>,
+    /// Whether its Icecast takes sources: proxying is off there.
+    pub icecast_takes_sources: bool,
     /// What it can do for transcoding mounts.
     pub transcoder: TranscoderLoad,
     /// Each mount that this node holds a log of.

@@ -1,7 +1,7 @@
 //! Who may send to a mount besides its own user, and cutting off who does.
 
 use autoradio_cluster::{caller::Asker, password, raft::RaftHandle};
-use autoradio_machine::{Dj, Mount, MountName};
+use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_policy::ClusterView;
 use autoradio_proto::admin::DjInfo;
 use tonic::Status;
@@ -67,4 +67,19 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> 
     kicked.await?;
     let who = if claim.origin.dj.is_empty() { String::new() } else { format!("{}, ", claim.origin.dj) };
     Ok(format!("{who}{} ({})", claim.origin.source, claim.origin.user_agent))
+}
+
+/// Gives the mount to a dj or to its own user: at once where his source waits, else when it comes.
+pub(super) async fn take_over(raft: &RaftHandle, asker: &Asker, name: &MountName, user: &str) -> Result<(), Status> {
+    let now_ms = raft.peers().keyring().time().now_ms();
+    let given = mounts::change(raft, asker, name, |mount| {
+        let dj = match mount.djs.get(user) {
+            Some(dj) if dj.may_send(now_ms) => user,
+            None if user == mount.username => "",
+            _ => return Err(format!("{user} may not send to {name} now; radioctl dj list {name} shows who may")),
+        };
+        mount.takeover = Some(Takeover::after(mount.takeover.as_ref(), dj, now_ms));
+        Ok(())
+    });
+    given.await.map(drop)
 }

@@ -4,6 +4,7 @@ mod absent;
 mod cluster_settings;
 mod djs;
 mod error;
+mod files;
 mod mounts;
 mod people;
 mod replies;

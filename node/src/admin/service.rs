@@ -1,14 +1,15 @@
 //! The calls of the Admin service.
 
 use autoradio_cluster::{caller::Asker, password};
-use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, hex_id};
+use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
 use autoradio_policy::{ClusterView, fallback, logs::Logs, relay, transcode};
 use autoradio_proto::admin::{
-    CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteMountReply,
-    DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply, ExplainRouteRequest, GetMountRequest,
-    KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest, ListMountsReply, ListMountsRequest,
-    ListSettingsReply, ListSettingsRequest, MountInfo, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest,
-    SetSettingRequest, SettingInfo, StatusReply, StatusRequest, admin_server::Admin,
+    CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
+    DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
+    ExplainRouteRequest, GetMountRequest, KickSourceReply, KickSourceRequest, ListDjsReply, ListDjsRequest,
+    ListFilesReply, ListFilesRequest, ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest,
+    MountInfo, PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest,
+    SetSettingRequest, SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
 };
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
@@ -17,7 +18,7 @@ use super::{
     absent::{Presence, ready},
     cluster_settings, djs,
     error::{from_raft, from_refusal},
-    mounts, replies, roles, settings,
+    files, mounts, replies, roles, settings,
 };
 use crate::context::Context;
 
@@ -117,6 +118,7 @@ impl Admin for AdminService {
         settings::check_username(&username).map_err(Status::invalid_argument)?;
         let mut mount = settings::new_mount(username, String::new());
         settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
+        files::check(&context.raft, &mount).map_err(Status::invalid_argument)?;
         fallback::check(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
         self.may_reach(&asker, mount.relay.as_ref().is_some_and(|relay| relay.allow_private)).await?;
         relay::check_relay(&view_now(&context).catalog, &mount).map_err(Status::invalid_argument)?;
@@ -150,7 +152,11 @@ impl Admin for AdminService {
             if settings.transcode.is_some() {
                 transcode::check(&context.raft.catalog(), &name, mount)?;
             }
-            if settings.fallback.is_empty() { Ok(()) } else { fallback::check(&view_now(&context), &name, mount) }
+            if !settings.fallback.is_empty() {
+                files::check(&context.raft, mount)?;
+                fallback::check(&view_now(&context), &name, mount)?;
+            }
+            Ok(())
         });
         Ok(Response::new(info(&context, &name, &mount.await?)))
     }
@@ -216,6 +222,30 @@ impl Admin for AdminService {
         let context = self.for_mount(&asker, &name).await?;
         let source = djs::kick(&context.raft, &asker, &name).await?;
         Ok(Response::new(KickSourceReply { source }))
+    }
+
+    async fn take_over(&self, request: Request<TakeOverRequest>) -> Result<Response<TakeOverReply>, Status> {
+        let (asker, TakeOverRequest { mount, user }) = (Asker::of(&request), request.into_inner());
+        let name = parse(&mount)?;
+        djs::take_over(&self.for_mount(&asker, &name).await?.raft, &asker, &name, &user).await?;
+        Ok(Response::new(TakeOverReply { open_ms: Takeover::OPEN_MS }))
+    }
+
+    async fn put_file(&self, request: Request<PutFileRequest>) -> Result<Response<PutFileReply>, Status> {
+        let asker = Asker::of(&request);
+        let upload = files::put(&self.for_owner(&asker).await?.raft, &asker, request.into_inner()).await?;
+        Ok(Response::new(PutFileReply { upload }))
+    }
+
+    async fn list_files(&self, request: Request<ListFilesRequest>) -> Result<Response<ListFilesReply>, Status> {
+        let context = self.for_viewer(&Asker::of(&request)).await?;
+        Ok(Response::new(ListFilesReply { files: context.raft.read(files::list) }))
+    }
+
+    async fn delete_file(&self, request: Request<DeleteFileRequest>) -> Result<Response<DeleteFileReply>, Status> {
+        let asker = Asker::of(&request);
+        files::delete(&self.for_owner(&asker).await?.raft, &asker, &request.into_inner().name).await?;
+        Ok(Response::new(DeleteFileReply {}))
     }
 
     async fn explain_route(

@@ -37,11 +37,13 @@ pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), St
     let changed = Mount {
         fallback: if fallback.is_empty() { mount.fallback.clone() } else { fallback },
         fallback_after_ms: settings.fallback_after_ms.or(mount.fallback_after_ms),
+        silence_after_ms: settings.silence_after_ms.or(mount.silence_after_ms),
         relay: relay.or(mount.relay.clone()),
         transcode: transcode.or(mount.transcode.clone()),
         ..Mount::default()
     };
     changed.check_programme()?;
+    mount.silence_after_ms = changed.silence_after_ms;
     let Mount { fallback, fallback_after_ms, relay, transcode, .. } = changed;
     (mount.fallback, mount.fallback_after_ms) = (fallback, fallback_after_ms);
     (mount.relay, mount.transcode) = (relay, transcode);
@@ -69,11 +71,12 @@ pub(super) fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
         "url" => mount.url = None,
         "fallback" => mount.fallback.clear(),
         "fallback_after" | "fallback-after" => mount.fallback_after_ms = None,
+        "silence_after" | "silence-after" => mount.silence_after_ms = None,
         "relay" => mount.relay = None,
         other => {
             return Err(format!(
                 "there is no setting {other:?}; there are burst, hold, max_listeners, public, title, description, \
-                 genre, url, fallback, fallback_after and relay"
+                 genre, url, fallback, fallback_after, silence_after and relay"
             ));
         }
     }
@@ -116,6 +119,7 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
         url: mount.url.clone(),
         fallback: mount.fallback.iter().map(ToString::to_string).collect(),
         fallback_after_ms: mount.fallback_after_ms,
+        silence_after_ms: mount.silence_after_ms,
         relay: mount.relay.clone().map(|Relay { urls, on_demand, allow_private }| RelaySettings {
             urls: urls.iter().map(|url| without_password(url)).collect(),
             on_demand,

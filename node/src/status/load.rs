@@ -32,6 +32,8 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         unreached: ctx.peers.doors().unreached(),
+        mount_problems: air.problems.all(),
+        icecast_takes_sources: false,
         transcoder: ctx.air.transcoders.load(),
         mounts,
     }

@@ -25,13 +25,18 @@ impl Tone {
     /// Starts it on the client host, towards one node.
     #[must_use]
     pub fn start(testbed: &Testbed, encoding: Encoding, credentials: &Credentials, host: Host, hz: u32) -> Self {
+        Self::of(testbed, encoding, credentials, &host.ip(), &format!("sine=frequency={hz}:r=48000"))
+    }
+
+    /// One that sends what a graph of ffmpeg's filters makes; `to` is what stands before the mount in its URL.
+    #[must_use]
+    pub fn of(testbed: &Testbed, encoding: Encoding, credentials: &Credentials, to: &str, source: &str) -> Self {
         let Credentials { mount, username, password } = credentials;
-        let url = format!("icecast://{username}:{password}@{}{mount}", host.ip());
-        let source = format!("sine=frequency={hz}:r=48000");
-        let mut line = vec!["ffmpeg", "-v", "error", "-nostdin", "-re", "-f", "lavfi", "-i", &source, "-ac", "2"];
+        let url = format!("icecast://{username}:{password}@{to}{mount}");
+        let mut line = vec!["ffmpeg", "-v", "error", "-nostdin", "-re", "-f", "lavfi", "-i", source, "-ac", "2"];
         line.extend(encoding.ffmpeg());
         line.extend(["-content_type", encoding.mime(), "-flush_packets", "1", &url]);
-        Self { job: testbed.spawn(Host::Client, &format!("tone{hz}{}.log", mount.replace('/', "_")), &line) }
+        Self { job: testbed.spawn(Host::Client, &format!("tone-{username}{}.log", mount.replace('/', "_")), &line) }
     }
 
     /// Whether it still sends.

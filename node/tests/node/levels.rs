@@ -9,7 +9,7 @@ use crate::support::{Cluster, config, eventually, get, http_get, put};
 /// would come to another state.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
-    let next = Level::FIRST.next();
+    let next = Level::KNOWN.next();
     let mut cluster = Cluster::start_with(3, |index, config| {
         if index > 0 {
             config.level = next;
@@ -17,7 +17,7 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
     })
     .await;
     put(cluster.context(0), "before", "1").await;
-    assert!(cluster.running().all(|context| context.raft.read(Machine::level) == Level::FIRST));
+    assert!(cluster.running().all(|context| context.raft.read(Machine::level) < next));
 
     cluster.stop(0).await;
     cluster.configs[0].level = next;
@@ -32,7 +32,7 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
 
     // Somebody puts the version before back on one that is a member.
     cluster.stop(2).await;
-    cluster.configs[2].level = Level::FIRST;
+    cluster.configs[2].level = Level::KNOWN;
     cluster.restart(2).await;
     eventually("it says so to the others", async || {
         let (view, id) = (cluster.context(0).view.now(), cluster.context(2).raft.node_id());

@@ -45,3 +45,26 @@ impl Dj {
         Ok(())
     }
 }
+
+/// An operator's word that somebody has the mount, whatever the priorities are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Takeover {
+    /// The dj; empty for the mount's own user.
+    pub dj: String,
+    /// What his source has for as long as it stays connected: above every dj's, and above that of takeovers before.
+    pub priority: i32,
+    /// Until when it may come, in milliseconds since 1970.
+    pub until_ms: u64,
+}
+
+impl Takeover {
+    /// How long an encoder is waited for, in milliseconds: somebody has to be called, and to press a button.
+    pub const OPEN_MS: u64 = 300_000;
+
+    /// One that goes before the one before.
+    #[must_use]
+    pub fn after(before: Option<&Self>, dj: &str, now_ms: u64) -> Self {
+        let priority = before.map_or(0, |before| before.priority).max(*PRIORITIES.end()).saturating_add(1);
+        Self { dj: dj.to_owned(), priority, until_ms: now_ms.saturating_add(Self::OPEN_MS) }
+    }
+}

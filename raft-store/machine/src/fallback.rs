@@ -4,27 +4,35 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-use crate::MountName;
+use crate::{FileName, MountName};
 
-/// What is heard of a mount while no source sends; as text `/other.ogg` or `silence`.
+/// What is heard of a mount while no source sends; as text `/other.ogg`, `file:night.mp3` or `silence`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fallback {
     /// Another mount.
     Mount(MountName),
+    /// A file that was given to the cluster; from [`crate::Level::SECOND`] on.
+    File(FileName),
     /// Silence in the mount's own codec.
     Silence,
 }
 
 const SILENCE: &str = "silence";
+const FILE: &str = "file:";
 
 impl FromStr for Fallback {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(name) = text.strip_prefix(FILE) {
+            return name.parse().map(Self::File);
+        }
         match text {
             SILENCE => Ok(Self::Silence),
             mount if mount.starts_with('/') => MountName::parse(mount).map(Self::Mount),
-            other => Err(format!("{other:?} is no fallback: give a mount, such as /other.ogg, or {SILENCE}")),
+            other => {
+                Err(format!("{other:?} is no fallback: give a mount, such as /other.ogg, {FILE}NAME, or {SILENCE}"))
+            }
         }
     }
 }
@@ -33,6 +41,7 @@ impl fmt::Display for Fallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Mount(mount) => mount.fmt(f),
+            Self::File(name) => write!(f, "{FILE}{name}"),
             Self::Silence => f.write_str(SILENCE),
         }
     }

@@ -24,8 +24,10 @@ pub struct Level(u32);
 impl Level {
     /// What every version knows.
     pub const FIRST: Self = Self(1);
+    /// Files as fallbacks: to a version before it, a mount that has one is no mount.
+    pub const SECOND: Self = Self(2);
     /// What this version knows.
-    pub const KNOWN: Self = Self::FIRST;
+    pub const KNOWN: Self = Self::SECOND;
 
     /// The level after this one.
     #[must_use]

@@ -11,6 +11,7 @@ mod codec;
 mod command;
 mod dj;
 mod fallback;
+mod file;
 mod history;
 mod ids;
 mod job;
@@ -52,8 +53,11 @@ pub use command::{
     Command, Compare, CompareResult, CompareTarget, DeleteRequest, InitRequest, MemberAdd, MemberUpdate, Op,
     PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, TxnRequest,
 };
-pub use dj::Dj;
+pub use dj::{Dj, Takeover};
 pub use fallback::Fallback;
+pub use file::{
+    ContentId, FILE_BYTES_MAX, FILE_PIECE_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_piece,
+};
 pub use history::{Foreign, Record};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding};

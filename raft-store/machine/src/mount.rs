@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
-use crate::{Dj, Fallback, Relay, Transcode, values};
+use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, values};
 
 /// Keys of mounts are this and the mount's name: `autoradio/mounts/live.ogg`.
 pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
@@ -19,6 +19,8 @@ const BURST_MS_MAX: u32 = 30_000;
 const HOLD_MS_MAX: u32 = 3_600_000;
 /// A source that comes back within half a second was hardly away; nobody waits for a minute.
 const FALLBACK_AFTER_MS: std::ops::RangeInclusive<u32> = 500..=60_000;
+/// Less than a second is a breath.
+const SILENCE_AFTER_MS: std::ops::RangeInclusive<u32> = 1_000..=3_600_000;
 const FALLBACKS_MAX: usize = 8;
 /// What a station has, and what one value of the store can hold.
 const DJS_MAX: usize = 200;
@@ -83,6 +85,13 @@ pub struct Mount {
     /// How long the mount is without a source before that, in milliseconds, up to a minute; `None` for 2,000.
     #[serde(default)]
     pub fallback_after_ms: Option<u32>,
+    /// A source whose sound is silent for so long is reported, and gives way to the fallback; in milliseconds, a second to an hour.
+    /// `None`: nobody listens for that.
+    #[serde(default)]
+    pub silence_after_ms: Option<u32>,
+    /// Whom an operator gave the mount to last.
+    #[serde(default)]
+    pub takeover: Option<Takeover>,
     /// Where the mount is fetched from, where no encoder sends it.
     #[serde(default)]
     pub relay: Option<Relay>,
@@ -172,6 +181,17 @@ impl Mount {
         serde_json::to_vec(self).expect("a mount is plain data").into()
     }
 
+    /// The files among its fallbacks, in order.
+    pub fn files(&self) -> impl Iterator<Item = &FileName> {
+        self.fallback.iter().filter_map(|fallback| if let Fallback::File(name) = fallback { Some(name) } else { None })
+    }
+
+    /// The priority of a source of this dj (empty: the mount's own user), if an operator has just given him the mount.
+    #[must_use]
+    pub fn takeover_priority(&self, dj: &str, now_ms: u64) -> Option<i32> {
+        self.takeover.as_ref().filter(|given| given.dj == dj && now_ms < given.until_ms).map(|given| given.priority)
+    }
+
     /// A stored mount. A later version may have written it: what is not known here is passed over.
     ///
     /// # Errors
@@ -205,6 +225,9 @@ impl Mount {
     pub fn check_programme(&self) -> Result<(), String> {
         if self.fallback_after_ms.is_some_and(|ms| !FALLBACK_AFTER_MS.contains(&ms)) {
             return Err("fallback_after_ms must be 500 to 60000".into());
+        }
+        if self.silence_after_ms.is_some_and(|ms| !SILENCE_AFTER_MS.contains(&ms)) {
+            return Err("silence_after_ms must be 1000 to 3600000".into());
         }
         if self.fallback.len() > FALLBACKS_MAX {
             return Err(format!("there may be at most {FALLBACKS_MAX} fallbacks"));

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, Mount, Op, PutRequest, Refusal, Setting, TxnRequest,
+    Command, Level, Mount, Op, PutRequest, Refusal, Setting, TxnRequest,
     schema::{self, Kind},
 };
 
@@ -38,6 +38,19 @@ impl Command {
     /// [`Refusal::Invalid`].
     pub fn check_values(&self) -> Result<(), Refusal> {
         self.each_put(&mut |put| if put.ignore_value { Ok(()) } else { check(&put.key, &put.value) })
+    }
+
+    /// Refuses values that not every member of a cluster at this level can read.
+    ///
+    /// # Errors
+    /// [`Refusal::LevelTooLow`].
+    pub fn check_values_at(&self, level: Level) -> Result<(), Refusal> {
+        self.each_put(&mut |put| {
+            let Ok(Kind::Mount(_)) = schema::kind(&put.key) else { return Ok(()) };
+            let has_files = Mount::from_json(&put.value).is_ok_and(|mount| mount.files().next().is_some());
+            let needed = if has_files { Level::SECOND } else { Level::FIRST };
+            if needed > level { Err(Refusal::LevelTooLow { needed, level }) } else { Ok(()) }
+        })
     }
 }
 

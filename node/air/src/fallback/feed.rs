@@ -10,6 +10,7 @@ use tokio::{
     time::{Instant, sleep_until, timeout},
 };
 
+use super::playlist::Playlist;
 use crate::{
     context::Context,
     onair::{Listening, LiveMount},
@@ -21,10 +22,10 @@ const JOIN_LIMIT: Duration = Duration::from_millis(1_500);
 const SILENT_MAX: Duration = Duration::from_secs(2);
 /// What is read at once.
 const READ_BYTES: usize = 64 * 1024;
-/// More silence than this is never made up for.
+/// More than this is never made up for.
 const DUE_MAX: Duration = Duration::from_secs(12);
-/// How much silence is made at once.
-const SILENCE_EVERY: Duration = Duration::from_millis(250);
+/// How much of silence or a file is made at once.
+const STEP: Duration = Duration::from_millis(250);
 
 /// A piece of what is heard.
 pub(super) enum Piece {
@@ -32,37 +33,46 @@ pub(super) enum Piece {
     Title(String),
 }
 
+impl Piece {
+    /// How long it plays.
+    pub(super) fn length(&self) -> Duration {
+        match self {
+            Self::Cut(cut) => Duration::from_micros(cut.duration_us.into()),
+            Self::Title(_) => Duration::ZERO,
+        }
+    }
+}
+
 /// What is heard.
 pub(super) enum Feed {
     Mount(Reader),
-    Silence(Quiet),
+    Files(Box<Playlist>, RealTime),
+    Silence(Silence, RealTime),
 }
 
-/// Silence as fast as it plays.
-pub(super) struct Quiet {
-    silence: Silence,
-    /// When it would have begun, had it been heard all the time.
-    began: Instant,
-    /// How much of it was made.
-    made: Duration,
+/// Has sound made as fast as it plays.
+pub(super) struct RealTime {
+    /// When what was made so far ends.
+    end: Instant,
 }
 
-impl Quiet {
-    fn new(silence: Silence, behind: Duration) -> Self {
+impl RealTime {
+    fn new(behind: Duration) -> Self {
         let now = Instant::now();
-        Self { silence, began: now.checked_sub(behind).unwrap_or(now), made: Duration::ZERO }
+        Self { end: now.checked_sub(behind).unwrap_or(now) }
     }
 
-    async fn next(&mut self) -> Vec<Piece> {
-        sleep_until(self.began + self.made).await;
-        let mut due = self.began.elapsed().saturating_sub(self.made);
-        if due > DUE_MAX {
+    /// Waits until more is due, and asks `make` for so much.
+    async fn next(&mut self, make: impl FnOnce(Duration) -> Option<Vec<Piece>>) -> Option<Vec<Piece>> {
+        sleep_until(self.end).await;
+        if self.end.elapsed() > DUE_MAX {
             // This process slept: nobody waited for what was not heard.
-            (self.made, due) = (self.made + due, Duration::ZERO);
+            self.end = Instant::now();
         }
-        let cuts = self.silence.next(due.max(SILENCE_EVERY));
-        self.made += cuts.iter().map(|cut| Duration::from_micros(cut.duration_us.into())).sum::<Duration>();
-        cuts.into_iter().map(Piece::Cut).collect()
+        let pieces = make(self.end.elapsed().max(STEP))?;
+        // Frames that do not say their length must not be played without a pause.
+        self.end += pieces.iter().map(Piece::length).sum::<Duration>().max(Duration::from_millis(10));
+        Some(pieces)
     }
 }
 
@@ -92,10 +102,17 @@ impl Feed {
                     timeout(JOIN_LIMIT, Reader::open(ctx, live, other, behind)).await.ok().flatten()
                 }
                 Fallback::Mount(_) => None,
+                Fallback::File(name) => {
+                    let at = mount.files().position(|other| other == name).unwrap_or_default();
+                    let opened = Playlist::open(ctx, live, at, name);
+                    opened.map(|(content_type, files)| {
+                        (content_type, Self::Files(Box::new(files), RealTime::new(behind)))
+                    })
+                }
                 Fallback::Silence => live.with_log(|log| {
                     let content_type = log.epoch_start(log.newest()?.epoch)?.content_type.clone();
                     let silence = Silence::after(log)?;
-                    Some((content_type, Self::Silence(Quiet::new(silence, behind))))
+                    Some((content_type, Self::Silence(silence, RealTime::new(behind))))
                 }),
             };
             if let Some((content_type, feed)) = opened {
@@ -109,7 +126,10 @@ impl Feed {
     pub(super) async fn next(&mut self) -> Option<Vec<Piece>> {
         match self {
             Self::Mount(reader) => reader.next().await,
-            Self::Silence(quiet) => Some(quiet.next().await),
+            Self::Files(files, time) => time.next(|due| files.next(due)).await,
+            Self::Silence(silence, time) => {
+                time.next(|due| Some(silence.next(due).into_iter().map(Piece::Cut).collect())).await
+            }
         }
     }
 }

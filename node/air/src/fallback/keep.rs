@@ -96,6 +96,8 @@ fn vacancy(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountNam
     // Its own source counts by what comes from it, and a claim that was left behind by nothing.
     match live.and_then(|live| Some((live.source()?, live))) {
         Some((source, live)) if !has_stalled(&live, source) => Vacancy::None,
+        // That was waited for long enough, and no other node knows of it.
+        Some((source, _)) if source.is_dead_air => Vacancy::For(Duration::MAX),
         Some((source, _)) => Vacancy::For(source.idle),
         None => Vacancy::Seen,
     }

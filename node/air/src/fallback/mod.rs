@@ -1,8 +1,11 @@
-//! What is heard of a mount while no source sends: frames of another mount, or silence, put into its log as if a source had sent
+//! What is heard of a mount while no source sends: frames of another mount, files, or silence, put into its log as if a source had sent
 //! them. So they are the same on every node, and listeners notice nothing but another programme.
 
 mod feed;
 mod keep;
+mod playlist;
+mod render;
+mod renditions;
 mod stand_in;
 
 use crate::origin::Claims;
@@ -10,5 +13,10 @@ use crate::origin::Claims;
 /// Sees to the mounts that have a fallback, until the node stops.
 pub(crate) fn start(claims: Claims) {
     let lasting = claims.context().lasting.clone();
+    lasting.keep("the keeper of fallbacks' files", claims.context().clone(), |ctx, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(async { tokio::join!(renditions::keep(ctx), renditions::sweep(ctx)) }).await;
+        })
+    });
     lasting.keep("the keeper of fallbacks", claims, |claims, stop| Box::pin(keep::keep(claims, stop)));
 }

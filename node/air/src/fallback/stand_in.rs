@@ -3,7 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
-use autoradio_policy::{answer::Refuse, fallback::has_source};
+use autoradio_media::Format;
+use autoradio_policy::{
+    answer::Refuse,
+    fallback::{DEAD_AIR, has_source},
+};
 use autoradio_process::backoff::jittered;
 use autoradio_watched::News;
 use tokio::{
@@ -12,7 +16,10 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::feed::{Feed, Piece};
+use super::{
+    feed::{Feed, Piece},
+    renditions::ready,
+};
 use crate::{
     context::Context,
     onair::{LiveMount, Seat, SourceHandle, SourceState},
@@ -45,6 +52,8 @@ enum Over {
 struct Heard {
     which: Fallback,
     content_type: String,
+    /// Whether a source is there all the while, whose sound is silent.
+    for_dead_air: bool,
     /// Those that are preferred to it, and could not be had.
     passed: Vec<Fallback>,
     since: Instant,
@@ -52,7 +61,7 @@ struct Heard {
 
 /// Whether a source that is connected here is not heard any more. In FLAC silence takes no bytes, and that of a concert is its own.
 pub(super) fn has_stalled(live: &LiveMount, source: SourceState) -> bool {
-    source.idle >= STALLED && !live.codec().contains("flac")
+    source.is_dead_air || (source.idle >= STALLED && !live.codec().contains("flac"))
 }
 
 /// Lets the mount's fallbacks be heard, the best that there is, until a source comes.
@@ -60,8 +69,9 @@ pub(super) async fn stand_in(claims: &Claims, name: &MountName, stop: Cancellati
     let ctx = claims.context();
     let live = ctx.on_air.open(name, &ctx.raft.catalog());
     let mut held = None;
+    let for_dead_air = live.source().is_some_and(|source| source.is_dead_air);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
-        let there = there(ctx, &mount);
+        let there = there(ctx, &live, &mount);
         let behind = live.silent_for().map_or(Duration::ZERO, |silent| (silent + CHANGE).min(BEHIND_MAX));
         let Some((which, content_type, feed)) = Feed::open(ctx, &live, &mount, behind).await else {
             // Nobody is heard: others may have more luck, or this node later.
@@ -78,7 +88,13 @@ pub(super) async fn stand_in(claims: &Claims, name: &MountName, stop: Cancellati
         let Some(handle) = place(&live, &stop).await else { return };
         // Those before it were passed over, and would be again.
         let passed = there.into_iter().take_while(|other| *other != which).collect();
-        let carried = carry(claims, &live, handle, Heard { which, content_type, passed, since: Instant::now() }, feed);
+        let carried = carry(
+            claims,
+            &live,
+            handle,
+            Heard { which, content_type, for_dead_air, passed, since: Instant::now() },
+            feed,
+        );
         match carried.await {
             Over::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
@@ -98,7 +114,7 @@ async fn place(live: &Arc<LiveMount>, stop: &CancellationToken) -> Option<(Sourc
             if live.source().is_some_and(|source| !has_stalled(live, source)) {
                 return None;
             }
-            live.displace(|source| source.idle >= STALLED);
+            live.displace(|source| source.is_dead_air || source.idle >= STALLED);
             sleep(Duration::from_millis(20)).await;
         }
     };
@@ -117,7 +133,7 @@ async fn carry(
     let origin = Origin {
         node: ctx.raft.node_id(),
         content_type: content_type.clone(),
-        source: "fallback".into(),
+        source: if heard.for_dead_air { DEAD_AIR } else { "fallback" }.into(),
         user_agent: which.to_string(),
         priority: FALLBACK_PRIORITY,
         ..Origin::default()
@@ -152,7 +168,7 @@ async fn carry(
                 Some(pieces) => take(&mut writer, pieces),
                 None => break Over::Fallback(writer.epoch()),
             },
-            _ = looks.tick() => if heard.is_over(ctx, live.name()) { break Over::Fallback(writer.epoch()) },
+            _ = looks.tick() => if heard.is_over(ctx, live) { break Over::Fallback(writer.epoch()) },
             Ok(()) = catalogs.changed() => {}
             Ok(()) = leases.changed() => {}
         }
@@ -184,10 +200,11 @@ fn take(writer: &mut Writer, pieces: Vec<Piece>) {
 }
 
 /// The mount's fallbacks that have something to be heard now.
-fn there(ctx: &Context, mount: &Mount) -> Vec<Fallback> {
+fn there(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let is_there = |fallback: &&Fallback| match fallback {
         Fallback::Mount(other) => has_source(&view, &catalog, other),
+        Fallback::File(name) => ready(ctx, live.name(), name, live.with_log(Format::of).as_ref()).is_some(),
         Fallback::Silence => true,
     };
     mount.fallback.iter().filter(is_there).cloned().collect()
@@ -195,9 +212,9 @@ fn there(ctx: &Context, mount: &Mount) -> Vec<Fallback> {
 
 impl Heard {
     /// Whether there is a better one now, or this is none any more.
-    fn is_over(&self, ctx: &Context, name: &MountName) -> bool {
-        let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() else { return false };
+    fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
+        let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
         let is_passed = |other: &Fallback| self.since.elapsed() < PASSED_MAX && self.passed.contains(other);
-        there(ctx, &mount).into_iter().find(|other| !is_passed(other)).is_none_or(|best| best != self.which)
+        there(ctx, live, &mount).into_iter().find(|other| !is_passed(other)).is_none_or(|best| best != self.which)
     }
 }

@@ -51,16 +51,20 @@ impl Auth {
         (user, password): (&str, &str),
         from: IpAddr,
     ) -> Result<Option<Sender>, Refuse> {
+        let now_ms = || self.peers.keyring().time().now_ms();
+        let sender = |dj: &str, usual| Sender {
+            dj: dj.to_owned(),
+            priority: mount.takeover_priority(dj, now_ms()).unwrap_or(usual),
+        };
         if let Some(dj) = mount.djs.get(user) {
             let right = password::check(&dj.password_hash, password, Some(from)).await;
-            let right = right.map_err(|busy| Refuse::Busy(busy.to_string()))?
-                && dj.may_send(self.peers.keyring().time().now_ms());
-            return Ok(right.then(|| Sender { dj: user.to_owned(), priority: dj.priority }));
+            let right = right.map_err(|busy| Refuse::Busy(busy.to_string()))? && dj.may_send(now_ms());
+            return Ok(right.then(|| sender(user, dj.priority)));
         }
         // Both are checked always: a wrong name takes as long as a wrong password.
         let user_right = bool::from(user.as_bytes().ct_eq(mount.username.as_bytes()));
         let right = self.check_password(name, mount, password, from).await? && user_right;
-        Ok(right.then(Sender::default))
+        Ok(right.then(|| sender("", 0)))
     }
 
     /// Whether this is the mount's password, whoever says it (Shoutcast's `pass=`).

@@ -51,6 +51,8 @@ pub struct SourceState {
     pub priority: i32,
     /// How long ago it last sent something.
     pub idle: Duration,
+    /// Whether its sound has been silent for longer than the mount bears.
+    pub is_dead_air: bool,
 }
 
 /// What a source is reached by for as long as it has a mount's place.
@@ -71,12 +73,18 @@ struct Source {
     epoch: u64,
     /// By the mount's clock.
     last_byte: Duration,
+    is_dead_air: bool,
     seat: Seat,
 }
 
 impl Source {
     fn state(&self, now: Duration) -> SourceState {
-        SourceState { epoch: self.epoch, priority: self.seat.priority, idle: now.saturating_sub(self.last_byte) }
+        SourceState {
+            epoch: self.epoch,
+            priority: self.seat.priority,
+            idle: now.saturating_sub(self.last_byte),
+            is_dead_air: self.is_dead_air,
+        }
     }
 }
 
@@ -315,7 +323,7 @@ impl LiveMount {
         if source.is_some() {
             return None;
         }
-        *source = Some(Source { epoch: 0, last_byte: self.clock.now(), seat: seat.clone() });
+        *source = Some(Source { epoch: 0, last_byte: self.clock.now(), is_dead_air: false, seat: seat.clone() });
         Some(SourceHandle { live: self.clone() })
     }
 

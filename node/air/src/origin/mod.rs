@@ -4,9 +4,11 @@
 mod body;
 mod claim;
 mod error;
+mod health;
 mod pace;
 mod place;
 mod pump;
+mod silence_meter;
 mod writer;
 
 pub(crate) use body::Body;

@@ -14,7 +14,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Body, Claims, Held, Standing, Writer, error::BodyError, pace::Pace, seize};
+use super::{Body, Claims, Held, Standing, Writer, error::BodyError, health::Health, pace::Pace, seize};
 use crate::onair::{LiveMount, Seat, SourceHandle};
 
 /// A source that sends nothing for so long is let go (Icecast's source-timeout).
@@ -30,7 +30,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const OVERLAP_EVERY: Duration = Duration::from_millis(100);
 /// One that gave way leaves so long to who asked for it, and waits so long between two tries to come back.
 const RETURN_EVERY: Duration = Duration::from_secs(1);
-/// How often a dj's time is looked at.
+/// How often a dj's time is looked at, and a source's health.
 const TIME_EVERY: Duration = Duration::from_millis(500);
 
 /// Why a source ended.
@@ -96,6 +96,7 @@ pub(crate) struct Pump {
     by_content: bool,
     codec: String,
     pace: Pace,
+    health: Health,
     /// It is ahead of time: more is read then.
     resume: Instant,
     silence_max: Duration,
@@ -119,6 +120,7 @@ impl Pump {
         Self {
             epoch: writer.as_ref().map_or(0, Writer::epoch),
             detector: Detector::new(&origin.content_type),
+            health: Health::new(claims.context().metrics.clone(), live.name().clone()),
             claims,
             live,
             origin,
@@ -180,7 +182,7 @@ impl Pump {
             if left.is_zero() {
                 return Ended::Silent;
             }
-            let look = if self.origin.dj.is_empty() { left } else { left.min(TIME_EVERY) };
+            let look = if self.origin.dj.is_empty() && !self.health.is_watched() { left } else { left.min(TIME_EVERY) };
             let look = if self.overlap.is_none() { look } else { look.min(OVERLAP_EVERY) };
             let pause = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
             let (aside, mut came) = (self.seat.aside.clone(), false);
@@ -203,7 +205,7 @@ impl Pump {
                 Some(title) = titles.recv() => self.title(&title),
                 () = stop.cancelled() => return Ended::Stopped,
                 // Another station can be asked again at any time.
-                () = aside.cancelled(), if self.origin.is_relay() => return Ended::Overtaken,
+                () = aside.cancelled(), if self.origin.is_relay() && !self.health.is_dead_air() => return Ended::Overtaken,
                 () = aside.cancelled() => self.give_way("another source came to this node"),
                 // What is held may be new after all, though nothing more comes for a while.
                 () = sleep(look) => if self.overlap.is_some() { self.go_on(Vec::new()) },
@@ -214,6 +216,7 @@ impl Pump {
             if let Some(ended) = self.is_over(&catalog) {
                 return ended;
             }
+            self.follow(&catalog);
             let standing = self.writer.as_ref().map(|writer| writer.standing(&catalog, leases.latest()));
             match standing {
                 Some(Standing::Held) => {}
@@ -232,6 +235,19 @@ impl Pump {
                 }
                 None => {}
             }
+        }
+    }
+
+    /// Takes in what the mount's settings mean for this source: its health, and whether it was given the mount.
+    fn follow(&mut self, catalog: &Catalog) {
+        self.health.look(catalog, self.now().saturating_sub(self.heard));
+        if let Some(writer) = &self.writer {
+            return writer.handle().set_dead_air(self.health.is_dead_air());
+        }
+        let now_ms = self.claims.context().peers.keyring().time().now_ms();
+        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::own());
+        if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
+            (self.origin.priority, self.seat.priority) = (priority, priority);
         }
     }
 
@@ -266,6 +282,10 @@ impl Pump {
     async fn come_back(&mut self, catalog: &Catalog) {
         let ctx = self.claims.context().clone();
         if self.parser.is_none() || self.now().saturating_sub(self.aside_since) < RETURN_EVERY {
+            return;
+        }
+        // Dead air is better than nothing, and than nothing else.
+        if self.health.is_dead_air() && catalog.origins.contains_key(self.live.name()) {
             return;
         }
         // Whom it waits for may have fallen silent without a word: then the holder is asked.
@@ -376,6 +396,7 @@ impl Pump {
 
     fn append(&mut self, mut cuts: Vec<Cut>) {
         let Some(parser) = &mut self.parser else { return };
+        self.health.hear(&self.origin.content_type, &cuts);
         // What the stream itself says holds for what follows.
         let title = parser.take_title();
         let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);

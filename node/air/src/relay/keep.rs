@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Mount, MountName, NodeId, Relay, SharedMap};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin, Relay, SharedMap};
 use autoradio_policy::{
     ClusterView,
-    fallback::is_heard,
+    fallback::{DEAD_AIR, is_heard},
     fitness::is_alive,
     relay::{APART, is_heard_elsewhere, turn},
 };
@@ -98,7 +98,9 @@ fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationTok
 }
 
 fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {
-    let Some(claim) = catalog.origins.get(name).filter(|claim| !claim.origin.is_fallback()) else {
+    // A node that stands in for a silent station goes on fetching it, to hear when it is back.
+    let fetches = |origin: &Origin| !origin.is_fallback() || (origin.source == DEAD_AIR && origin.node != view.me);
+    let Some(claim) = catalog.origins.get(name).filter(|claim| fetches(&claim.origin)) else {
         return Holder::Nobody;
     };
     let (node, live) = (claim.origin.node, ctx.on_air.get(name));

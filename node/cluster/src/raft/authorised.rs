@@ -54,6 +54,7 @@ impl RaftHandle {
         Box::pin(async move {
             command.check().map_err(refused)?;
             value_check::check(&command).map_err(refused)?;
+            command.check_values_at(self.read(Machine::level)).map_err(refused)?;
             let who = self.permit(asker, &command).await?;
             let mut asked = Command::As(Box::new(Asked { caller: asker.caller(who), command }));
             let (deadline, mut backoff) = (Instant::now() + PROPOSE_TIMEOUT, Backoff::new(AGAIN.0, AGAIN.1));

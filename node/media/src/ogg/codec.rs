@@ -118,7 +118,9 @@ impl Codec {
     pub(crate) fn setup(&self, headers: &[Vec<u8>]) -> Option<Vec<u8>> {
         let first = headers.first()?;
         match self {
-            Self::Vorbis { .. } | Self::Theora { .. } => Some([first.as_slice(), headers.get(2)?.as_slice()].concat()),
+            // Bytes 16 to 27 are bit rates: hints, which no decoder needs (Vorbis I §4.2.2).
+            Self::Vorbis { .. } => Some([first.get(..16)?, first.get(28..)?, headers.get(2)?.as_slice()].concat()),
+            Self::Theora { .. } => Some([first.as_slice(), headers.get(2)?.as_slice()].concat()),
             Self::Opus { .. } => {
                 let mut head = first.clone();
                 head.get_mut(OPUS_HEAD_IGNORED)?.fill(0);

@@ -11,6 +11,8 @@ use serde_json::Value;
 const TIMES: usize = 2;
 /// `--fallback-after` and half a second.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
+/// How long what takes seconds is waited for on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(40);
 /// The programmes.
 const LIVE: u32 = 400;
 const LOOP: u32 = 800;
@@ -153,4 +155,108 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     assert!(listener.connected(), "nobody is disconnected");
     let order: Vec<_> = tones(listener, Encoding::Vorbis).into_iter().map(|(hz, _)| hz).collect();
     assert_eq!(order, [LIVE, DJ, LIVE, DJ, LIVE]);
+}
+
+/// Waits until node 3 says something of a mount.
+fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: Option<&str>) {
+    wait_until(&format!("{mount} with {field} {value:?}"), PATIENCE, || {
+        let shown = &cluster.json(3, &["show-mount", mount])["mount"];
+        (shown["origin"].is_string() && shown[field].as_str() == value).then_some(())
+    });
+}
+
+/// Gives the cluster two seconds of a tone, in a format that no mount has.
+fn put_file(cluster: &Cluster, name: &str, hz: u32) {
+    let path = cluster.testbed.folder("files").join(name).display().to_string();
+    let tone = format!("sine=frequency={hz}:r=96000:d=2");
+    assert_eq!(cluster.exec(2, &["ffmpeg", "-v", "error", "-f", "lavfi", "-i", &tone, &path]).0, 0);
+    let _said = cluster.radioctl_well(2, &["put-file", &path]);
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
+    let mut cluster = Cluster::up(3);
+    put_file(&cluster, "one.wav", LOOP);
+    put_file(&cluster, "two.m4a", DJ);
+    let sources = Encoding::ALL.map(|encoding| {
+        let live = mount(&cluster, &format!("/live.{}", encoding.ending()), &[]);
+        (encoding, Tone::start(&cluster.testbed, encoding, &live, Host::Node(1), LIVE), live.mount)
+    });
+    let listeners = sources.each_ref().map(|(encoding, _, path)| {
+        wait_heard(&cluster, path, None);
+        let _said = cluster.radioctl_well(1, &["edit-mount", path, "--fallback", "file:one.wav,file:two.m4a"]);
+        (*encoding, Recording::start(&cluster.testbed, &path[1..], Host::Node(3), path))
+    });
+    wait_until("all are transcoded", 2 * PATIENCE, || {
+        (!cluster.radioctl_well(1, &["list-files"]).contains("not ready")).then_some(())
+    });
+    assert!(cluster.radioctl(1, &["delete-file", "one.wav", "--yes"]).2.contains("is a fallback of"));
+    assert!(cluster.radioctl(1, &["edit-mount", "/live.mp3", "--fallback", "file:three"]).2.contains("no file three"));
+    cluster.kill(1);
+    sources.iter().for_each(|(.., path)| wait_shown(&cluster, path, "fallback", Some("file:one.wav")));
+    // Eight seconds of the first, which is MP3.
+    listeners[0].1.wait_more(128_000, PATIENCE);
+    for (encoding, mut listener) in listeners {
+        assert!(listener.connected(), "{encoding:?}");
+        let order: Vec<_> = tones(listener, encoding).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
+        assert!(order.starts_with(&[LIVE, LOOP, DJ, LOOP]), "{encoding:?}: {order:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound() {
+    let cluster = Cluster::up(3);
+    let mounts = [Encoding::Mp3, Encoding::Opus].map(|encoding| {
+        let other = mount(&cluster, &format!("/loop.{}", encoding.ending()), &[]);
+        let stays = Tone::start(&cluster.testbed, encoding, &other, Host::Node(2), LOOP);
+        let options = ["--fallback", &other.mount, "--silence-after", "2s"];
+        (encoding, mount(&cluster, &format!("/live.{}", encoding.ending()), &options), other.mount, stays)
+    });
+    mounts.iter().for_each(|(_, live, other, _)| wait_heard(&cluster, &live.mount, Some(other)));
+    let sound = format!("sine=frequency={LIVE}:r=48000,volume=0:enable='between(t,4,13)'");
+    let ends = mounts.each_ref().map(|(encoding, live, ..)| {
+        let listener = Recording::start(&cluster.testbed, &live.mount[1..], Host::Node(3), &live.mount);
+        (*encoding, listener, Tone::of(&cluster.testbed, *encoding, live, &Host::Node(1).ip(), &sound))
+    });
+    for silent in [2, 0] {
+        wait_until(&format!("{silent} silent sources in the status"), PATIENCE, || {
+            (cluster.status(3)["problems"].to_string().matches("has been silent").count() == silent).then_some(())
+        });
+    }
+    assert!(cluster.exec(1, &["curl", "-s", "http://127.0.0.1/metrics"]).1.contains("sources_silent_total 2"));
+    ends[0].1.wait_more(48_000, PATIENCE);
+    for (encoding, listener, mut source) in ends {
+        assert!(source.sends(), "it waited in its own connection");
+        let order: Vec<_> = tones(listener, encoding).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
+        assert!(order.ends_with(&[LIVE, LOOP, LIVE]), "{encoding:?}: {order:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn an_operator_gives_the_mount_to_who_comes_and_to_who_waits() {
+    let cluster = Cluster::up(3);
+    let live = mount(&cluster, "/live.mp3", &[]);
+    let made = cluster.json(2, &["dj", "create", "/live.mp3", "anna", "--priority", "-5"]);
+    let anna = credentials("/live.mp3", "anna", &made["dj"]["password"]);
+    let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(1), LIVE);
+    wait_heard(&cluster, "/live.mp3", None);
+    let listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), "/live.mp3");
+    let on_air = |dj| {
+        wait_shown(&cluster, "/live.mp3", "dj", dj);
+        listener.wait_more(32_000, PATIENCE);
+    };
+    on_air(None);
+    assert!(cluster.radioctl(2, &["source", "takeover", "/live.mp3", "ben"]).2.contains("may not send"));
+    let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "anna"]);
+    let _show = Tone::start(&cluster.testbed, Encoding::Mp3, &anna, Host::Node(2), DJ);
+    on_air(Some("anna"));
+    let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "source"]);
+    on_air(None);
+    source.end();
+    on_air(Some("anna"));
+    let order: Vec<_> = tones(listener, Encoding::Mp3).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
+    assert_eq!(order, [LIVE, DJ, LIVE, DJ]);
 }

@@ -42,6 +42,11 @@ impl SourceHandle {
         self.change(|s| s.last_byte = now);
     }
 
+    /// Whether its sound has been silent for longer than the mount bears.
+    pub fn set_dead_air(&self, is_dead_air: bool) {
+        self.change(|s| s.is_dead_air = is_dead_air);
+    }
+
     /// How long ago bytes came last, as far as this process was awake.
     #[must_use]
     pub fn idle(&self) -> Duration {

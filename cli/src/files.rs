@@ -1,0 +1,90 @@
+//! Sound files for fallbacks.
+
+use std::path::{Path, PathBuf};
+
+use autoradio_proto::admin::{DeleteFileRequest, FileInfo, ListFilesRequest, PutFileRequest};
+use clap::Subcommand;
+use serde_json::json;
+use tokio::{fs::File, io::AsyncReadExt, time::Instant};
+
+use crate::{
+    clean,
+    command::{Admin, Outcome, Session},
+    error::{CliError, Effect},
+    render,
+};
+
+/// What a node takes at once.
+const PIECE_BYTES: u64 = 256 << 10;
+
+/// What to do with files.
+#[derive(Debug, Subcommand)]
+pub(crate) enum FileCommand {
+    /// Give the cluster a sound file, for --fallback file:NAME; one of the same name is replaced
+    #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac")]
+    Put {
+        /// MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB
+        file: PathBuf,
+        /// What it is called in the cluster [default: the file's name]
+        #[arg(long)]
+        name: Option<String>,
+    },
+    /// List the sound files, and whose fallback each is
+    #[command(name = "list-files", after_help = "Example: radioctl list-files")]
+    List,
+    /// Delete a sound file that is no mount's fallback
+    #[command(name = "delete-file", after_help = "Example: radioctl delete-file night.flac")]
+    Delete {
+        /// Its name
+        name: String,
+        /// Do not ask
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+impl Session {
+    pub(crate) async fn file(&self, command: &FileCommand) -> Result<Outcome, CliError> {
+        match command {
+            FileCommand::Put { file, name } => {
+                let own = file.file_name().unwrap_or_default().to_string_lossy();
+                self.put_file(file, name.as_deref().unwrap_or(&own)).await
+            }
+            FileCommand::List => {
+                let ask = async |mut admin: Admin| admin.list_files(ListFilesRequest {}).await;
+                let files = self.ask("list-files", Effect::Reads, ask).await?.files;
+                let one =
+                    |it: &FileInfo| json!({"name": it.name, "bytes": it.bytes, "mounts": it.mounts, "ready": it.ready});
+                let listed = || json!({"files": files.iter().map(one).collect::<Vec<_>>()});
+                Ok(self.done(|| render::files(&files, self.look), listed))
+            }
+            FileCommand::Delete { name, .. } => {
+                let ask = async |mut admin: Admin| admin.delete_file(DeleteFileRequest { name: name.clone() }).await;
+                self.ask(&format!("delete-file {name}"), Effect::Changes, ask).await?;
+                Ok(self.done(|| format!("{} is deleted.\n", clean::line(name)), || json!({"deleted": name})))
+            }
+        }
+    }
+
+    /// The time limit is each piece's.
+    async fn put_file(&self, path: &Path, name: &str) -> Result<Outcome, CliError> {
+        let unreadable = |error: std::io::Error| CliError::File { path: path.into(), reason: error.to_string() };
+        let mut file = File::open(path).await.map_err(unreadable)?;
+        let total_bytes = file.metadata().await.map_err(unreadable)?.len();
+        let mut admin = Admin::new(self.connect(Instant::now() + self.timeout).await?);
+        let (what, mut upload) = (format!("put-file {name}"), 0);
+        for offset_bytes in (0..total_bytes.div_ceil(PIECE_BYTES).max(1)).map(|piece| piece * PIECE_BYTES) {
+            let mut data = vec![0; usize::try_from(PIECE_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
+            file.read_exact(&mut data).await.map_err(unreadable)?;
+            let request = PutFileRequest { name: name.into(), upload, offset_bytes, total_bytes, data: data.into() };
+            upload = self
+                .within(&what, Effect::Changes, Instant::now() + self.timeout, admin.put_file(request))
+                .await?
+                .upload;
+        }
+        let shown = clean::line(name);
+        let said =
+            || format!("The cluster has {shown}. To play it: radioctl edit-mount MOUNT --fallback 'file:{shown}'\n");
+        Ok(self.done(said, || json!({"file": {"name": name, "bytes": total_bytes}})))
+    }
+}

@@ -1,0 +1,23 @@
+//! Sound files for fallbacks.
+
+use autoradio_proto::admin::FileInfo;
+
+use super::{
+    Look,
+    table::{Column, table},
+};
+
+/// All files.
+pub(crate) fn files(files: &[FileInfo], look: Look) -> String {
+    if files.is_empty() {
+        return "There are no files. Add one: radioctl put-file night.mp3\n".into();
+    }
+    let row = |file: &FileInfo| {
+        let state =
+            |mount: &String| if file.ready.contains(mount) { mount.clone() } else { format!("{mount} (not ready)") };
+        let mounts: Vec<_> = file.mounts.iter().map(state).collect();
+        vec![file.name.clone(), file.bytes.div_ceil(1_024).to_string(), mounts.join(", ")]
+    };
+    let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("FALLBACK OF", Column::Text)];
+    table(look, &columns, files.iter().map(row).collect())
+}

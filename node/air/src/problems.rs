@@ -1,0 +1,35 @@
+//! What is wrong with mounts on this node, for the cluster's status. Each is shown for as long as who found it keeps it.
+
+use std::sync::{Arc, Mutex, Weak};
+
+/// So many are told at most: they go to every node each second.
+const TOLD_MAX: usize = 20;
+const UNPOISONED: &str = "nothing panics while it holds the problems";
+
+/// All of this node's.
+#[derive(Debug, Default)]
+pub struct Problems(Mutex<Vec<Weak<str>>>);
+
+/// One that is shown until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Problem {
+    _sentence: Arc<str>,
+}
+
+impl Problems {
+    /// Logs and shows a sentence, which has no full stop.
+    pub(crate) fn raise(&self, sentence: &str) -> Problem {
+        tracing::warn!("{sentence}");
+        let sentence = Arc::from(sentence);
+        self.0.lock().expect(UNPOISONED).retain(|shown| shown.strong_count() > 0);
+        self.0.lock().expect(UNPOISONED).push(Arc::downgrade(&sentence));
+        Problem { _sentence: sentence }
+    }
+
+    /// The oldest of those that stand.
+    #[must_use]
+    pub fn all(&self) -> Vec<String> {
+        let text = |shown: &Weak<str>| Some(shown.upgrade()?.to_string());
+        self.0.lock().expect(UNPOISONED).iter().filter_map(text).take(TOLD_MAX).collect()
+    }
+}

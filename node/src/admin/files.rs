@@ -1,0 +1,96 @@
+//! Sound files for fallbacks: put, listed, deleted.
+
+use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_machine::{
+    Command, DeleteRequest, FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, Machine, Mount, MountName, StoredFile,
+    put_file_piece,
+};
+use autoradio_proto::admin::{FileInfo, PutFileRequest};
+use tonic::Status;
+
+use super::error::from_raft;
+
+/// Stores one piece, and the file with its last; gives the upload's number.
+pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileRequest) -> Result<u64, Status> {
+    let PutFileRequest { name, upload, offset_bytes, total_bytes, data } = request;
+    let name: FileName = name.parse().map_err(Status::invalid_argument)?;
+    let [offset, bytes] = [offset_bytes, total_bytes].map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+    if bytes > FILE_BYTES_MAX {
+        let most = FILE_BYTES_MAX >> 20;
+        return Err(Status::invalid_argument(format!(
+            "a file may have {most} MiB; give a shorter one, or one in MP3 or Opus"
+        )));
+    }
+    if offset == 0 && !is_sound(&data) {
+        return Err(Status::invalid_argument(
+            "this is no sound file; MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF are taken",
+        ));
+    }
+    let end = offset.saturating_add(data.len());
+    if data.is_empty() || data.len() > FILE_PIECE_BYTES || end > bytes {
+        return Err(Status::invalid_argument("the piece does not fit its file; did that change while it was sent?"));
+    }
+    raft.read(|machine| machine.check_room_for_files(bytes - offset)).map_err(Status::resource_exhausted)?;
+    let content =
+        if offset == 0 { getrandom::u64().map_err(|error| Status::internal(error.to_string()))? } else { upload };
+    propose(raft, asker, put_file_piece(content, offset, data)).await?;
+    if end == bytes {
+        let file = StoredFile { content, bytes };
+        raft.read(|machine| machine.file_pieces(file))
+            .ok_or_else(|| Status::aborted("it stood still for too long; try again"))?;
+        propose(raft, asker, name.put(file)).await?;
+    }
+    Ok(content)
+}
+
+/// By its first bytes; what only looks so is found when it is transcoded, and is in the status then.
+fn is_sound(start: &[u8]) -> bool {
+    let marks: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
+    // A recording of a stream begins in the middle of a frame.
+    let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
+    marks.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync()
+}
+
+async fn propose(raft: &RaftHandle, asker: &Asker, command: Command) -> Result<(), Status> {
+    raft.propose_as(asker, command).await.map(drop).map_err(|error| from_raft(&error))
+}
+
+/// All files.
+pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
+    let info = |(name, file): (FileName, StoredFile)| {
+        let users = machine.file_users(&name);
+        let is_ready = |mount: &&MountName| machine.rendition(&name, mount).is_some_and(|made| made.of == file);
+        FileInfo {
+            name: name.to_string(),
+            bytes: file.bytes as u64,
+            mounts: users.iter().map(ToString::to_string).collect(),
+            ready: users.iter().filter(is_ready).map(ToString::to_string).collect(),
+        }
+    };
+    machine.files().into_iter().map(info).collect()
+}
+
+/// Deletes a file that is no mount's fallback; the leader sweeps its pieces away.
+pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Result<(), Status> {
+    let name: FileName = name.parse().map_err(Status::invalid_argument)?;
+    raft.barrier().await.map_err(|error| from_raft(&error))?;
+    raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
+    if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
+        let why =
+            format!("it is a fallback of {mount}; give that another first: radioctl edit-mount {mount} --fallback …");
+        return Err(Status::failed_precondition(why));
+    }
+    propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await
+}
+
+/// Refuses a mount whose fallback is a file that is not there.
+pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
+    mount
+        .files()
+        .find(|name| raft.read(|machine| machine.file(name)).is_none())
+        .map_or(Ok(()), |name| Err(no_file(name)))
+}
+
+fn no_file(name: &FileName) -> String {
+    format!("there is no file {name}; radioctl list-files shows those there are, radioctl put-file adds one")
+}
