@@ -48,6 +48,7 @@ impl Context {
             view: view.clone(),
             peers: peers.clone(),
             on_air: OnAir::default(),
+            handover: Arc::default(),
             transcoders: autoradio_air::Transcoders::default(),
             metrics: metrics.air.clone(),
             stop: stop.clone(),

@@ -14,6 +14,7 @@ mod notify;
 pub mod priority;
 pub mod process;
 mod rate;
+mod restart;
 pub mod status;
 pub mod watchdog;
 

@@ -4,15 +4,23 @@ use std::{
     ffi::OsStr,
     io,
     os::{
+        fd::BorrowedFd,
         linux::net::SocketAddrExt,
         unix::{
             ffi::OsStrExt,
             net::{SocketAddr, UnixDatagram},
         },
     },
+    time::Duration,
 };
 
+use autoradio_process::parcel;
 use sd_notify::NotifyState;
+
+/// How long systemd is given to make room for a descriptor.
+const STORE_LIMIT: Duration = Duration::from_secs(3);
+/// What is asked for while a restart waits: enough for the next try, the hand-over and the end.
+const MORE_TIME_US: u32 = 40_000_000;
 
 /// The daemon runs (a node that waits for `init` or `join` does, too).
 pub(super) fn ready(status: &str) {
@@ -33,6 +41,31 @@ pub(super) fn stopping() {
 pub(crate) fn alive() {
     // If it is not heard, the next one is.
     let _told = tell(&[NotifyState::Watchdog]);
+}
+
+/// Whether anybody listens.
+pub(crate) fn is_heard() -> bool {
+    std::env::var_os("NOTIFY_SOCKET").is_some()
+}
+
+/// The daemon was told to end, and needs longer.
+pub(crate) fn more_time(status: &str) {
+    send(&[NotifyState::ExtendTimeoutUsec(MORE_TIME_US), NotifyState::Status(status)]);
+}
+
+/// Gives systemd a descriptor for the next process. This one does wait, and belongs on a thread that may.
+pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
+    let socket = UnixDatagram::unbound()?;
+    socket.connect_addr(&address(&std::env::var_os("NOTIFY_SOCKET").unwrap_or_default())?)?;
+    socket.set_write_timeout(Some(STORE_LIMIT))?;
+    socket.send(format!("FDSTOREREMOVE=1\nFDNAME={name}\n").as_bytes())?;
+    // Without FDPOLL=0 systemd drops a socket whose other end is closed.
+    parcel::send(&socket, format!("FDSTORE=1\nFDNAME={name}\nFDPOLL=0\n").as_bytes(), &[descriptor])
+}
+
+/// Takes a descriptor out of systemd's store.
+pub(crate) fn forget(name: &str) {
+    send(&[NotifyState::Custom(&format!("FDSTOREREMOVE=1\nFDNAME={name}"))]);
 }
 
 fn send(state: &[NotifyState<'_>]) {

@@ -24,7 +24,7 @@ use crate::{
         resolve,
     },
     daemon::{Daemon, SetupError, Start, StartError, identity, socket},
-    log, notify,
+    log, notify, restart,
     watchdog::{self, Ending},
 };
 
@@ -189,19 +189,23 @@ async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
 }
 
 /// What asks the process to end.
-struct Signals(Vec<Signal>);
+struct Signals {
+    end: Vec<Signal>,
+    /// Until somebody waits for it.
+    restart: Option<Signal>,
+}
 
 impl Signals {
     fn heed(ending: &Ending) -> std::io::Result<Self> {
         let all = watchdog::signals();
         let signals = all.iter().map(|number| signal(SignalKind::from_raw(*number))).collect::<Result<_, _>>()?;
         ending.heed(&all)?;
-        Ok(Self(signals))
+        Ok(Self { end: signals, restart: Some(signal(SignalKind::user_defined2())?) })
     }
 
     async fn come(&mut self) {
         let poll = |cx: &mut Context<'_>| {
-            let has_come = self.0.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
+            let has_come = self.end.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
             if has_come { Poll::Ready(()) } else { Poll::Pending }
         };
         poll_fn(poll).await;
@@ -224,9 +228,16 @@ async fn until_the_end(daemon: Daemon, signals: Signals, ending: &Ending) -> any
 
 async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> ExitCode {
     let mut contexts = daemon.watch_context();
+    let mut restart = Box::pin(restart::due(signals.restart.take(), daemon.watch_context()));
     let code = loop {
         tokio::select! {
             () = signals.come() => break 0,
+            has_node = &mut restart => {
+                if has_node {
+                    signals.or(daemon.leave_connections()).await;
+                }
+                break 0;
+            }
             reason = daemon.fatal() => {
                 tracing::error!(%reason, "the consensus has stopped for good; ending");
                 let disk = contexts.value().ok().filter(|context| context.raft.status().storage_failed);

@@ -10,7 +10,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_process::{lasting::Lasting, open_files::Places};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Metrics, onair::OnAir, transcoders::Transcoders};
+use crate::{Metrics, handover::Handover, onair::OnAir, transcoders::Transcoders};
 
 /// Whether and how to run a program that is not ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -58,6 +58,8 @@ pub struct Context {
     pub peers: Peers,
     /// The mount logs of this node.
     pub on_air: OnAir,
+    /// Its listeners and sources, on their way to the next process.
+    pub handover: Arc<Handover>,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
     /// What is counted here.

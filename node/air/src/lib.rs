@@ -11,6 +11,7 @@ mod context;
 mod fabric;
 mod fallback;
 mod front;
+pub mod handover;
 mod icecast;
 mod icecast_state;
 mod metrics;

@@ -9,6 +9,7 @@ use crate::{
     context::Context,
     fabric::{self, Fabric},
     fallback, front,
+    handover::Saved,
     icecast::{self, IcecastError},
     origin::Claims,
     relay,
@@ -17,13 +18,13 @@ use crate::{
 };
 
 /// Starts all that has to do with sound; sources and listeners come to these, and what is neither is answered by `pages`. Each part
-/// stops with `ctx.stop`.
+/// stops with `ctx.stop`. What the process before has `saved` goes on.
 ///
 /// # Errors
 /// There is no local Icecast although one was wanted.
-pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router) -> Result<(), IcecastError> {
+pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved: Saved) -> Result<(), IcecastError> {
     let claims = Claims::new(ctx.clone(), Arc::new(Fabric::new(ctx.clone())));
-    let addresses = front::start(&claims, front, pages);
+    let addresses = front::start(&claims, front, pages, saved);
     tracing::info!(?addresses, "taking sources and listeners");
     ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(clock::keep_time(ctx, stop)));
     fabric::start(ctx);

@@ -1,6 +1,7 @@
 //! AAC in ADTS.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut,
@@ -53,7 +54,7 @@ fn parse([sync, flags, codec, upper, middle, lower, blocks]: [u8; HEADER_BYTES])
 }
 
 /// Cuts ADTS into its frames.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AdtsParser(FrameScanner<Adts>);
 
 impl AdtsParser {

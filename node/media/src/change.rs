@@ -1,6 +1,7 @@
 //! Where a stream becomes another one for who decodes it already.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Container,
@@ -9,7 +10,7 @@ use crate::{
 };
 
 /// What a decoder that runs has to take in where a chain begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Other settings of the same codec, such as Vorbis' codebooks.
     Setup,

@@ -1,7 +1,9 @@
 //! Which codec a source's MIME type announces.
 
+use serde::{Deserialize, Serialize};
+
 /// How a stream is cut into frames.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Container {
     /// MPEG audio layer I to III.
     Mp3,

@@ -2,6 +2,7 @@
 //! ffmpeg says `audio/mpeg` of everything, and frames of another codec would be none.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Container, Cut, FrameKind, Parser};
 
@@ -50,7 +51,7 @@ pub struct Detected {
     pub cuts: Vec<Cut>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Candidate {
     content_type: String,
     parser: Parser,
@@ -76,7 +77,7 @@ impl Candidate {
 }
 
 /// Looks at the beginning of a stream.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Detector {
     announced: Candidate,
     others: Vec<Candidate>,

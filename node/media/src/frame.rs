@@ -1,9 +1,10 @@
 //! The smallest piece of a stream that can be cut out, and its place.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// A frame's place in a mount's logical stream: the same on every node (ARCHITECTURE §5.3).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
     /// The source lease's fencing number.
     pub epoch: u64,
@@ -12,7 +13,7 @@ pub struct Position {
 }
 
 /// What a frame is for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FrameKind {
     /// Starts a chain: all of the codec's headers (Ogg BOS and header pages, WebM EBML to Tracks). It is sent in
     /// its place to those who listen, and first to those who join later.
@@ -26,7 +27,7 @@ pub enum FrameKind {
 }
 
 /// One numbered frame. Cheap to clone.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Frame {
     /// Its place.
     pub position: Position,
@@ -39,7 +40,7 @@ pub struct Frame {
 }
 
 /// What a parser cuts out of a source's bytes: a frame that has no number yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
     /// What it is for; never `Title`.
     pub kind: FrameKind,

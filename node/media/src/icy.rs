@@ -1,6 +1,7 @@
 //! ICY metadata: titles put into the audio, a block each so many bytes.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use crate::text::start_of;
 
@@ -21,7 +22,7 @@ const TITLE_BYTES_MAX: usize = TEXT_BYTES_MAX - BEFORE_TITLE.len() - AFTER_TITLE
 const UNCHANGED: Bytes = Bytes::from_static(&[0]);
 
 /// Puts titles into one listener's audio.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IcyInserter {
     // Small numbers, as each of 20,000 listeners has them.
     metaint: u32,

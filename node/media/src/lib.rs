@@ -1,4 +1,6 @@
 //! Pure media: frame parsers, the mount log, splicing of epochs, ICY metadata, playlists.
+//!
+//! What derives `Serialize` is handed to the next version in an upgrade: a new field needs `#[serde(default)]`.
 
 mod adts;
 mod change;

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Frame, FrameKind, LogError, Position};
 
@@ -23,7 +24,7 @@ const EMPTY_EPOCHS_MAX: usize = 64;
 const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 
 /// Bounds of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLimits {
     /// Frames beyond so much audio are forgotten, in microseconds.
     pub duration_us_max: u64,
@@ -39,7 +40,7 @@ impl Default for LogLimits {
 }
 
 /// How an epoch begins.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStart {
     /// The epoch.
     pub epoch: u64,
@@ -59,7 +60,7 @@ pub struct JoinPoint {
 }
 
 /// The last seconds of a mount as numbered frames, in order of position.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MountLog {
     limits: LogLimits,
     frames: VecDeque<Frame>,

@@ -1,6 +1,7 @@
 //! MPEG audio: layers I to III of MPEG 1, 2 and 2.5.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut,
@@ -119,7 +120,7 @@ fn parse(header: u32) -> Option<Header> {
 }
 
 /// Cuts MPEG audio into its frames.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Mp3Parser(FrameScanner<MpegAudio>);
 
 impl Mp3Parser {

@@ -11,6 +11,7 @@ pub(crate) mod tests;
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
@@ -27,7 +28,7 @@ const HELD_PAGES_MAX: usize = 64;
 const HELD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Cuts an Ogg stream into frames.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OggParser {
     buffer: BytesMut,
     skipped: u64,
@@ -36,7 +37,7 @@ pub(crate) struct OggParser {
     title_changed: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 enum State {
     /// Waits for a BOS page.
     #[default]
@@ -51,7 +52,7 @@ enum State {
 }
 
 /// A chain whose headers are complete.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Audio {
     streams: Vec<Stream>,
     /// The stream that frames' durations are taken of.

@@ -11,6 +11,7 @@ mod tests;
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut, Frame, FrameKind, MountLog,
@@ -24,7 +25,7 @@ use lane::Lane;
 const USED_SERIALS_MAX: usize = 64;
 
 /// Splices one epoch.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct OggSplice {
     before: Joint,
     joint: Option<Joint>,

@@ -1,12 +1,14 @@
 //! One Ogg stream made of those that follow one another. Encoders begin a new one with each title, and browsers play the first
 //! and fall silent: their makers have it so.
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     Container, Cut, EpochStart, Frame, FrameKind, LogError, LogLimits, MountLog, Position, ogg_splice::OggSplice,
 };
 
 /// A log as one chain, for as long as the codec's setup stays the same. Its frames are at the places of those that they are made of.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OneChain {
     log: MountLog,
     splice: OggSplice,

@@ -1,6 +1,7 @@
 //! From a source's bytes to frames.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Container, Cut, adts::AdtsParser, mp3::Mp3Parser, ogg::OggParser, raw::RawParser, webm::WebmParser};
 
@@ -8,10 +9,10 @@ use crate::{Container, Cut, adts::AdtsParser, mp3::Mp3Parser, ogg::OggParser, ra
 mod tests;
 
 /// Cuts a source's bytes into frames; never panics and never holds more than a frame's bound, whatever comes.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Parser(Inner);
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 enum Inner {
     Mp3(Mp3Parser),
     Adts(AdtsParser),

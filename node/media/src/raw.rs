@@ -1,6 +1,7 @@
 //! Streams of no known codec: pass as bytes, cut anywhere.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
@@ -8,7 +9,7 @@ use crate::{Cut, FrameKind};
 const PIECE_BYTES_MAX: usize = 16 * 1024;
 
 /// Passes bytes.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RawParser;
 
 impl RawParser {

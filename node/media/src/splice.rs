@@ -5,6 +5,7 @@
 //! on from the last frame; where it is not, a new chain begins (measured: players bear it, `docs/design.md`).
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Container, Cut, Frame, FrameKind, MountLog, Position, ogg_splice::OggSplice, text::start_of,
@@ -18,7 +19,7 @@ mod tests;
 const TITLE_BYTES_MAX: usize = 4080;
 
 /// How an epoch joins what was before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Joint {
     /// Nothing was before.
     First,
@@ -29,7 +30,7 @@ pub enum Joint {
 }
 
 /// Numbers an epoch's frames and splices them on. One for each epoch, at the origin.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Splicer {
     epoch: u64,
     next_seq: u64,
@@ -37,7 +38,7 @@ pub struct Splicer {
     codec: Codec,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 enum Codec {
     /// Each frame stands for itself: only the boundary counts.
     Plain {

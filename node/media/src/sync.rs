@@ -7,6 +7,7 @@
 use std::marker::PhantomData;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
@@ -20,7 +21,7 @@ const TAG_BYTES_MAX: usize = 1024 * 1024;
 const TAG_HEADER_BYTES: usize = 10;
 
 /// What a frame's header says.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Header {
     /// All that does not change within a stream; frames follow each other in sync when it is equal.
     pub(crate) key: u32,
@@ -65,7 +66,7 @@ enum Step {
 }
 
 /// Cuts a stream into frames.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct FrameScanner<C> {
     held: Bytes,
     /// Bytes of a tag that are still to come.

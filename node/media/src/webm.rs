@@ -6,6 +6,7 @@
 //! is told apart by its identifier alone; what speaks of places in a file (SeekHead, Cues) is left out.
 
 use bytes::{Buf, Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
@@ -37,7 +38,7 @@ const PASSED_BYTES_MAX: u64 = 16 * 1024 * 1024;
 const TIME_MAX: u64 = i64::MAX as u64 / 4;
 
 /// Cuts WebM into a header and small clusters.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct WebmParser {
     /// The start of an element that is not yet whole.
     held: BytesMut,

@@ -3,6 +3,8 @@
 //! They run on behind a new header too. A segment may start at any time (a listener that joins late gets nothing
 //! else), and players that pass the second header over, as ffmpeg and mpv do, would see time go back.
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     Cut, FrameKind, MountLog,
     splice::Joint,
@@ -13,7 +15,7 @@ use crate::{
 mod tests;
 
 /// Leaves a header out whose tracks are those in force; lets the time codes run on from the last cluster.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WebmSplice {
     /// Nothing was before.
     first: bool,

@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
 /// The longest line with a chunk's size, in bytes: 16 digits and room for an extension.
 pub const MAX_SIZE_LINE_BYTES: usize = 256;
 /// The longest trailer section, in bytes; trailers are read over.
@@ -41,7 +43,7 @@ pub struct Decoded {
     pub ended: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum State {
     /// In the size's digits.
     Size { digits: u8 },
@@ -62,7 +64,7 @@ enum State {
 }
 
 /// An incremental decoder; holds no bytes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChunkedDecoder {
     state: State,
     /// Bytes left in the chunk, or the size read so far.

@@ -7,5 +7,6 @@ pub mod inherited;
 pub mod lasting;
 pub mod life;
 pub mod open_files;
+pub mod parcel;
 pub mod port_owner;
 pub mod until_sent;

@@ -21,8 +21,10 @@ mod ready;
 mod recover;
 mod removed;
 mod request_filter;
+pub(crate) mod restart_turn;
 mod setup;
 pub(crate) mod socket;
+mod succession;
 mod wrong_cluster;
 
 pub use error::StartError;

@@ -26,7 +26,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Founding, StartError, client_port, core_tasks::CoreTasks, identity, parts, ports, ready, recover, wrong_cluster,
+    Founding, StartError, client_port, core_tasks::CoreTasks, identity, parts, ports, ready, recover, succession,
+    wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -97,18 +98,21 @@ impl Node {
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
+        let saved = succession::receive(config.http_listen.clone()).await;
         let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
         let core = Core::start(config, found, peer_listeners).await?;
         let node = core.node;
         let started = async {
             client_port::start(&node.context, client_listeners);
-            parts::start(&node.context, front_listeners).await
+            succession::catch_up(&node.context, &saved).await;
+            parts::start(&node.context, front_listeners, saved).await
         };
         if let Err(error) = started.await {
             node.stop().await;
             return Err(error);
         }
+        succession::finish();
         node.context.lasting.finish("the word that this node is ready", node.context.clone(), |context, _| {
             Box::pin(ready::announce(context.clone()))
         });
@@ -125,6 +129,15 @@ impl Node {
     #[must_use]
     pub fn watch_fatal(&self) -> watch::Receiver<Option<String>> {
         self.fatal.clone()
+    }
+
+    /// Leaves listeners and sources to the next process; the node has to be stopped then.
+    pub(super) async fn leave_connections(&self) {
+        // While they are still served.
+        self.hand_over().await;
+        if let Err(error) = succession::leave(&self.context).await {
+            tracing::error!(%error, "listeners and sources could not be handed over; they have to connect anew");
+        }
     }
 
     /// Stops the node: listeners and sources first, the consensus last. Takes at most ten seconds, whatever is stuck.

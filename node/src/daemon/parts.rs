@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_air::Fabric;
+use autoradio_air::{Fabric, handover::Saved};
 use autoradio_cluster::server::FabricService;
 use autoradio_etcd::backup;
 use autoradio_policy::Load;
@@ -12,7 +12,7 @@ use super::StartError;
 use crate::{context::Context, status};
 
 /// Starts all parts, the front on these; each stops with `context.stop`.
-pub(super) async fn start(context: &Context, front: Vec<TcpListener>) -> Result<(), StartError> {
+pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Saved) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };
     let (config, air) = (&context.config, &context.air);
     let dns = autoradio_dns::Context {
@@ -25,7 +25,8 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>) -> Result<
     context.lasting.finish("the keeper of each night's snapshot", context.etcd.clone(), |etcd, _| {
         backup::keep_nightly(etcd.clone())
     });
-    autoradio_air::start(air, front, status::router(context.clone())).map_err(|error| failed("Icecast", &error))?;
+    autoradio_air::start(air, front, status::router(context.clone()), saved)
+        .map_err(|error| failed("Icecast", &error))?;
     Ok(())
 }
 

@@ -37,4 +37,8 @@ pub(super) async fn announce(context: Context) {
     }
     context.metrics.life.set_ready(true);
     tracing::info!(node = %context.config.name, "ready");
+    // A node that is told to restart again at once keeps its turn.
+    let given_back =
+        context.air.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name));
+    context.stop.run_until_cancelled(given_back).await;
 }

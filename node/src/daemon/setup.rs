@@ -288,6 +288,13 @@ impl Daemon {
         }
     }
 
+    /// Leaves the node's listeners and sources to the next process; the daemon has to be stopped then.
+    pub(crate) async fn leave_connections(&self) {
+        if let Some(node) = &*self.inner.node.lock().await {
+            node.leave_connections().await;
+        }
+    }
+
     /// Stops the node and closes the socket. Takes at most twelve seconds, whatever is stuck.
     pub async fn stop(self) {
         self.inner.stop.cancel();

@@ -16,5 +16,6 @@ mod settings;
 mod setup;
 mod support;
 mod trust;
+mod upgrade;
 mod walls;
 mod watchdog;

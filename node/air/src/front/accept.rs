@@ -32,7 +32,16 @@ const SEND_BUFFER_BYTES: usize = 256 * 1024;
 /// Accepts until the node stops.
 pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpListener) {
     let (stop, mut accepting) = (front.context().stop.clone(), Accepting::new("sources and listeners"));
-    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
+    let handover = &front.context().handover;
+    // A hand-over waits for this loop as for a request.
+    let awaited = handover.request();
+    while let Some(accepted) = stop.run_until_cancelled(handover.closed.run_until_cancelled(listener.accept())).await {
+        let Some(accepted) = accepted else {
+            handover.keep_open(listener);
+            drop(awaited);
+            return stop.cancelled().await;
+        };
+        let request = handover.request();
         let (stream, from) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -55,6 +64,7 @@ pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpL
         }
         let (front, stop) = (front.clone(), stop.clone());
         front.context().tasks.clone().spawn(async move {
+            let _request = request;
             tokio::select! {
                 () = serve(front, Transport::Plain(stream), from, guest.clone()) => {}
                 () = guest.must_go() => tracing::debug!(%from, "a silent connection gave way"),

@@ -232,7 +232,8 @@ async fn read_head(stream: &mut Transport) -> Result<Head, FrontError> {
     }
 }
 
-type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
+/// A request while it is served.
+pub(super) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
 
 /// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
 fn dispatch(

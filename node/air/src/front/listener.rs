@@ -1,6 +1,6 @@
 //! Listeners: one write of shared bytes a second each.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Mount, MountName};
 use autoradio_media::{Container, icy::IcyInserter};
@@ -11,6 +11,7 @@ use autoradio_policy::{
 use autoradio_process::connection_limits::Share;
 use bytes::{Bytes, BytesMut};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
+use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, sleep, timeout},
@@ -19,15 +20,17 @@ use tokio::{
 use super::{
     FrontError,
     admission::{Admission, admission, has_source},
-    connection::{Front, Request},
+    carry_over,
+    connection::{Front, Request, Served},
     date,
     player::Player,
     transport::Transport,
 };
 use crate::{
     context::Context,
+    handover::Role,
     metrics::Metrics,
-    onair::{Chunk, Joined, Listening},
+    onair::{Chunk, Joined, Listening, LiveMount, Way},
 };
 
 /// Audio that a listener gets at once unless the mount says otherwise; measured: players with less than four seconds run
@@ -51,6 +54,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
 /// A player says nothing more after its request; one that says more than this is none.
 const CHATTER_BYTES_MAX: usize = 16 * 1024;
+
+/// How long one that cannot be handed over is given to take the rest of its chunk; all others stand still meanwhile.
+const DRAIN_LIMIT: Duration = Duration::from_millis(300);
 
 /// Why a listener ended.
 enum Ended {
@@ -78,11 +84,36 @@ pub(super) async fn serve(
     let Some(listener) = Box::pin(begin(&front, request, &mount, head_only, passthrough)).await? else {
         return Ok(());
     };
-    let slow = front.context().metrics.slow_listeners_total.clone();
-    match listener.run(front.context(), &mount).await {
+    until_the_end(front, listener, mount).await
+}
+
+/// Serves a listener of the process before until it ends. It is at its mount when this returns.
+pub(super) fn resume(front: Front, live: &Arc<LiveMount>, stream: Transport, progress: Progress) -> Served {
+    let (metrics, is_probe) = (&front.context().metrics, progress.player.is_probe);
+    let mut listening = if is_probe { live.listen().as_probe() } else { live.listen() };
+    listening.set_way(progress.way);
+    let listener = Box::new(Listener {
+        stream,
+        listening,
+        is_transcoder: false,
+        _counted: (!is_probe).then(|| Counted::new(metrics)),
+        _place: front.listeners().take(progress.from).ok(),
+        progress,
+    });
+    Box::pin(until_the_end(front, listener, live.name().clone()))
+}
+
+async fn until_the_end(front: Front, mut listener: Box<Listener>, mount: MountName) -> Result<(), FrontError> {
+    let ctx = front.context();
+    let _counted = ctx.handover.stream();
+    let ended = tokio::select! {
+        ended = listener.run(ctx, &mount) => ended,
+        () = ctx.handover.frozen.cancelled() => return Box::pin(listener.hand_over(ctx, mount)).await,
+    };
+    match ended {
         Ended::Gone => tracing::debug!(%mount, "listener gone"),
         Ended::Slow(why) => {
-            slow.inc();
+            ctx.metrics.slow_listeners_total.inc();
             tracing::info!(%mount, "listener dropped for being too slow: {why}");
         }
         Ended::NoSource => tracing::info!(%mount, "listener let go: no source for longer than its hold"),
@@ -101,7 +132,7 @@ async fn begin(
     mount: &MountName,
     head_only: bool,
     passthrough: bool,
-) -> Result<Option<Listener>, FrontError> {
+) -> Result<Option<Box<Listener>>, FrontError> {
     let ctx = front.context();
     let Some(settings) = front.mount(mount).await else {
         request.refuse(&Refuse::UnknownMount).await?;
@@ -151,19 +182,9 @@ async fn begin(
         return Ok(None);
     }
     let counted = (!player.is_probe).then(|| Counted::new(&ctx.metrics));
-    let sent = ctx.metrics.sent_bytes_total.clone();
-    Ok(Some(Listener {
-        stream: request.stream,
-        listening,
-        head: head.bytes,
-        icy: head.icy,
-        player,
-        joined,
-        is_transcoder,
-        sent,
-        _counted: counted,
-        _place: place,
-    }))
+    let progress = Progress::new(request.from.ip(), player, listening.way(), head, &joined);
+    let stream = request.stream;
+    Ok(Some(Box::new(Listener { stream, listening, progress, is_transcoder, _counted: counted, _place: place })))
 }
 
 /// Whether there is something to be heard, or will be in a moment.
@@ -235,56 +256,85 @@ impl Drop for Counted {
     }
 }
 
+/// Where a listener is in its stream, to the byte: what the next process needs to go on with it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Progress {
+    from: IpAddr,
+    player: Player,
+    way: Way,
+    content_type: Arc<str>,
+    icy: Option<Box<IcyInserter>>,
+    /// What is left of the answer's head: apart, so that the burst is not copied for each listener.
+    head: Bytes,
+    /// What is left of the chunk `number`.
+    unsent: Bytes,
+    number: u64,
+}
+
+impl Progress {
+    fn new(from: IpAddr, player: Player, way: Way, mut head: Head, joined: &Joined) -> Self {
+        let (unsent, content_type) = (with_titles(&mut head.icy, &joined.burst), joined.burst.content_type.clone());
+        Self { from, player, way, content_type, icy: head.icy, head: head.bytes.into(), unsent, number: joined.number }
+    }
+}
+
 /// A listener that was let in.
 struct Listener {
     stream: Transport,
     listening: Listening,
-    head: Vec<u8>,
-    icy: Option<Box<IcyInserter>>,
-    player: Player,
-    joined: Joined,
+    progress: Progress,
     /// It is held for as long as it wants.
     is_transcoder: bool,
-    sent: Counter,
     _counted: Option<Counted>,
     _place: Option<Share>,
 }
 
 impl Listener {
-    async fn run(self, ctx: &Context, mount: &MountName) -> Ended {
-        let Self { mut stream, mut listening, head, mut icy, player, joined, is_transcoder, sent, _counted, _place } =
-            self;
-        let Joined { burst, mut number } = joined;
-        let content_type = burst.content_type.clone();
-        let first = with_titles(&mut icy, &burst);
-        // Two writes, so that the burst is not copied for each listener.
-        for bytes in [&head[..], &first] {
-            if let Err(ended) = write(&mut stream, bytes, &sent).await {
-                return ended;
+    /// Leaves it to the next process; where that cannot be, its stream ends in order, at a whole frame.
+    async fn hand_over(self: Box<Self>, ctx: &Context, mount: MountName) -> Result<(), FrontError> {
+        let Self { stream, listening, mut progress, is_transcoder, .. } = *self;
+        match stream.into_plain() {
+            Ok(_) if is_transcoder => Ok(()),
+            Ok(socket) => Ok(carry_over::park(ctx, (Role::Listener, mount), socket, &progress, Some(listening))?),
+            Err(mut stream) => {
+                let drained = timeout(DRAIN_LIMIT, async {
+                    write_out(&mut stream, &mut progress.head).await?;
+                    write_out(&mut stream, &mut progress.unsent).await?;
+                    stream.shutdown().await
+                });
+                Ok(drained.await.map_err(|_| FrontError::Slow { what: "taking the last frames" })??)
             }
         }
-        drop((head, burst, first));
+    }
+
+    /// May be broken off wherever it waits: `progress` is true then.
+    async fn run(&mut self, ctx: &Context, mount: &MountName) -> Ended {
+        let (stream, listening, is_transcoder) = (&mut self.stream, &mut self.listening, self.is_transcoder);
+        let (progress, sent) = (&mut self.progress, &ctx.metrics.sent_bytes_total);
+        if let Err(ended) = write(stream, &mut progress.head, sent).await {
+            return ended;
+        }
         let joined_at = Instant::now();
         loop {
+            if let Err(ended) = write(stream, &mut progress.unsent, sent).await {
+                return ended;
+            }
             let hold = hold_of(ctx, mount);
             let held = |silent: Duration| {
                 // Who came into a mount that is about to be fetched waits from then on.
                 let silent = silent.min(joined_at.elapsed());
                 is_transcoder || silent < hold_of(ctx, mount) || (silent < SILENT_SOURCE_MAX && has_source(ctx, mount))
             };
-            let chunk = match next(&mut stream, &mut listening, number, hold, held).await {
+            let chunk = match next(stream, listening, progress.number, hold, held).await {
                 Ok(chunk) => chunk,
                 Err(ended) => return ended,
             };
-            number += 1;
-            let lost = chunk.change.is_some_and(|change| !player.follows(change));
-            if lost || !Container::same_stream(&chunk.content_type, &content_type) {
+            progress.number += 1;
+            let lost = chunk.change.is_some_and(|change| !progress.player.follows(change));
+            if lost || !Container::same_stream(&chunk.content_type, &progress.content_type) {
                 return Ended::Other;
             }
-            let bytes = with_titles(&mut icy, &chunk);
-            if let Err(ended) = write(&mut stream, &bytes, &sent).await {
-                return ended;
-            }
+            progress.unsent = with_titles(&mut progress.icy, &chunk);
         }
     }
 }
@@ -337,13 +387,22 @@ fn with_titles(icy: &mut Option<Box<IcyInserter>>, chunk: &Chunk) -> Bytes {
     joined.freeze()
 }
 
-async fn write(stream: &mut Transport, bytes: &[u8], sent: &Counter) -> Result<(), Ended> {
-    match timeout(WRITE_LIMIT, stream.write_all(bytes)).await {
+async fn write(stream: &mut Transport, bytes: &mut Bytes, sent: &Counter) -> Result<(), Ended> {
+    let count = bytes.len() as u64;
+    match timeout(WRITE_LIMIT, write_out(stream, bytes)).await {
         Ok(Ok(())) => {
-            sent.inc_by(bytes.len() as u64);
+            sent.inc_by(count);
             Ok(())
         }
         Ok(Err(_)) => Err(Ended::Gone),
         Err(_) => Err(Ended::Slow("a write did not end in time")),
     }
+}
+
+/// Where this is broken off, `bytes` are those that were not written.
+async fn write_out(stream: &mut Transport, bytes: &mut Bytes) -> std::io::Result<()> {
+    stream.write_all_buf(bytes).await?;
+    // Empty as it is, it would keep its chunk.
+    *bytes = Bytes::new();
+    stream.flush().await
 }

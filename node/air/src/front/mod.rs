@@ -6,6 +6,7 @@
 mod accept;
 mod admission;
 mod auth;
+mod carry_over;
 mod connection;
 mod date;
 mod error;
@@ -24,15 +25,24 @@ pub(crate) use error::FrontError;
 
 use tokio::net::TcpListener;
 
-use crate::origin::{Claims, sweep};
+use crate::{
+    handover::Saved,
+    origin::{Claims, sweep},
+};
 
 /// Starts the front on these; what is neither a source, a listener nor a title is answered by `pages`. Returns the addresses, with
 /// the ports that the system chose.
-pub(crate) fn start(claims: &Claims, listeners: Vec<TcpListener>, pages: axum::Router) -> Vec<SocketAddr> {
+pub(crate) fn start(
+    claims: &Claims,
+    listeners: Vec<TcpListener>,
+    pages: axum::Router,
+    saved: Saved,
+) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
     let context = claims.context();
     let front = connection::Front::new(claims.clone(), pages);
     let door = accept::door(&context.config.places);
+    carry_over::resume(&front, &door, saved);
     for listener in listeners {
         let own = (front.clone(), door.clone(), listener);
         context.lasting.keep("the front of sources and listeners", own, |(front, door, listener), _| {

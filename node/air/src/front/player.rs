@@ -2,13 +2,14 @@
 
 use autoradio_media::Change;
 use autoradio_policy::head::RequestHead;
+use serde::{Deserialize, Serialize};
 
 /// The newest libavformat that was found to follow (ffmpeg 7.0). That of 9.0 hands Vorbis' new codebooks to nobody, and gives up where
 /// rate or channels change.
 const LAVF_FOLLOWS: u32 = 61;
 
 /// Which player it is, as far as it matters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Player {
     /// It plays the first of several Ogg streams, and falls silent.
     pub(super) one_chain: bool,

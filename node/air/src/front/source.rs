@@ -1,6 +1,6 @@
 //! Sources: from a request to a claim, then to the pump.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_policy::{
@@ -9,6 +9,7 @@ use autoradio_policy::{
     head::RequestHead,
     takeover::may_return,
 };
+use serde::{Deserialize, Serialize};
 use socket2::SockRef;
 use tokio::{io::AsyncWriteExt, sync::mpsc, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -16,12 +17,15 @@ use tokio_util::sync::CancellationToken;
 use super::{
     FrontError,
     auth::Sender,
+    carry_over,
     connection::{Front, Request},
+    transport::Transport,
 };
 use crate::{
     context::Context,
+    handover::Role,
     onair::{LiveMount, Seat, SourceHandle},
-    origin::{Body, Ended, Held, Login, Pump, release, seize},
+    origin::{Body, Ended, Held, Login, Pump, SavedPump, release, seize},
     transcoders::Sending,
 };
 
@@ -53,7 +57,11 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
     };
     let Request { mut stream, from, head, rest, .. } = request;
     let answer = if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK };
-    let answered = timeout(ANSWER_LIMIT, stream.write_all(answer)).await;
+    let answered = timeout(ANSWER_LIMIT, async {
+        stream.write_all(answer).await?;
+        stream.flush().await
+    })
+    .await;
     let epoch = on_air.as_ref().map(|(_, held)| held.epoch);
     if !matches!(answered, Ok(Ok(()))) {
         if let Some(epoch) = epoch {
@@ -68,12 +76,58 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
         None => tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: a source of a higher priority is on air"),
     }
     let body = Body::new(&head, rest);
-    let mut pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
-    let ended = pump.run(&mut stream, body, titles).await;
+    let pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
+    run(&ctx, (mount, from), stream, (pump, body), titles).await
+}
+
+/// A source as it is handed to the next process.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SavedSource {
+    from: SocketAddr,
+    body: Body,
+    pump: SavedPump,
+}
+
+/// Serves a source of the process before until it ends.
+pub(super) async fn resume(
+    front: Front,
+    live: Arc<LiveMount>,
+    stream: Transport,
+    saved: SavedSource,
+) -> Result<(), FrontError> {
+    let (ctx, mount) = (front.context(), live.name().clone());
+    let (seat, titles) = seat(ctx, saved.pump.origin.priority);
+    let pump = Pump::resume(front.claims().clone(), live, seat, saved.pump).await;
+    run(ctx, (mount, saved.from), stream, (pump, saved.body), titles).await
+}
+
+fn seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<String>) {
+    let (told, titles) = mpsc::channel(TITLES_MAX);
+    (Seat { priority, titles: told, stop: ctx.stop.child_token(), aside: CancellationToken::new() }, titles)
+}
+
+/// Pumps until the source ends, or is handed over.
+async fn run(
+    ctx: &Context,
+    (mount, from): (MountName, SocketAddr),
+    mut stream: Transport,
+    (mut pump, mut body): (Pump, Body),
+    titles: mpsc::Receiver<String>,
+) -> Result<(), FrontError> {
+    let _counted = ctx.handover.stream();
+    let ended = ctx.handover.frozen.run_until_cancelled(pump.run(&mut stream, &mut body, titles)).await;
     let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
-    drop(pump);
+    let pump = pump.save();
+    // A transcoder ends with this process.
+    if ended.is_none()
+        && pump.origin.priority != TRANSCODER_PRIORITY
+        && let Ok(socket) = stream.into_plain()
+    {
+        return Ok(carry_over::park(ctx, (Role::Source, mount), socket, &SavedSource { from, body, pump }, None)?);
+    }
+    let ended = ended.unwrap_or(Ended::Stopped);
     if is_on_air && !matches!(ended, Ended::Overtaken) {
-        release(&ctx, mount.clone(), epoch);
+        release(ctx, mount.clone(), epoch);
     }
     tracing::info!(%mount, %from, epoch, "off air: {ended}");
     Ok(())
@@ -118,9 +172,7 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
     }
     let content_type = content_type(head)?;
     let live = ctx.on_air.open(mount, &ctx.raft.catalog());
-    let (told, titles) = mpsc::channel(TITLES_MAX);
-    let (stop, aside) = (ctx.stop.child_token(), CancellationToken::new());
-    let seat = Seat { priority: sender.priority, titles: told, stop, aside };
+    let (seat, titles) = seat(ctx, sender.priority);
     let origin = Origin {
         node: ctx.raft.node_id(),
         content_type,

@@ -33,6 +33,13 @@ impl Transport {
             Self::Plain(stream) => Some(stream),
         }
     }
+
+    /// The socket, where another process could go on with it.
+    pub(super) fn into_plain(self) -> Result<TcpStream, Self> {
+        match self {
+            Self::Plain(stream) => Ok(stream),
+        }
+    }
 }
 
 impl AsyncRead for Transport {

@@ -6,6 +6,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_media::{Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position};
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 /// Turns of the clock whose chunks are kept for listeners that lag; with one a second this is how far they may fall behind.
 /// Turns and not chunks: what comes at once after the fabric stood still is many of these, and nobody is slow for it.
@@ -19,7 +20,7 @@ const CHUNK_BYTES_MAX: usize = 64 * 1024;
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// A contiguous piece of a mount's stream.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Chunk {
     /// Its bytes, frames whole.
     pub bytes: Bytes,
@@ -48,7 +49,7 @@ pub struct Missed {
 }
 
 /// The chunks of one mount.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Chunks {
     /// With the turn that each was made in.
     chunks: VecDeque<(u64, Chunk)>,
@@ -63,6 +64,7 @@ pub(super) struct Chunks {
     content_type: Option<Arc<str>>,
     title: Option<Arc<str>>,
     /// The burst for those who join before the next chunk, by the seconds asked for.
+    #[serde(skip)]
     burst: Option<(u64, u64, Joined)>,
 }
 

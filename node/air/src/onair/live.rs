@@ -21,6 +21,7 @@ use super::awake::AwakeClock;
 
 mod guards;
 mod listening;
+mod saved;
 #[cfg(test)]
 mod tests;
 mod way;
@@ -28,7 +29,8 @@ mod way;
 pub(super) use guards::CatchingUp;
 pub use guards::SourceHandle;
 pub use listening::Listening;
-use way::{Line, Way};
+use way::Line;
+pub(crate) use way::Way;
 
 /// Frames came in within so long: the mount is live.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);

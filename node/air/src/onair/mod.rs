@@ -11,5 +11,6 @@ mod registry;
 pub use awake::AwakeClock;
 pub use chunks::{Chunk, Joined, Missed};
 pub use elsewhere::Elsewhere;
+pub(crate) use live::Way;
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use registry::OnAir;

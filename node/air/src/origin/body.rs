@@ -2,6 +2,7 @@
 
 use autoradio_policy::{chunked::ChunkedDecoder, head::RequestHead};
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::error::BodyError;
@@ -10,13 +11,13 @@ use super::error::BodyError;
 const READ_BYTES: usize = 16 * 1024;
 
 /// Undoes the framing of a source's body.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Body {
     framing: Framing,
     buffer: BytesMut,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 enum Framing {
     /// Until the connection ends: what nearly every encoder sends.
     Unframed,

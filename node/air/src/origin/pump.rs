@@ -7,6 +7,7 @@ use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser};
 use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
 use autoradio_watched::News;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tokio::{
     io::AsyncRead,
     sync::mpsc,
@@ -16,6 +17,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Body, Claims, Held, Standing, Writer, error::BodyError, health::Health, pace::Pace, seize};
 use crate::onair::{LiveMount, Seat, SourceHandle};
+
+mod saved;
+
+pub(crate) use saved::SavedPump;
 
 /// A source that sends nothing for so long is let go (Icecast's source-timeout).
 const SILENCE_MAX: Duration = Duration::from_secs(10);
@@ -55,7 +60,7 @@ pub(crate) enum Ended {
 }
 
 /// How a source was let in.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Login {
     /// The store's revision then.
     pub(crate) revision: u64,
@@ -170,7 +175,7 @@ impl Pump {
     pub(crate) async fn run(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
-        mut body: Body,
+        body: &mut Body,
         mut titles: mpsc::Receiver<String>,
     ) -> Ended {
         let raft = self.claims.context().raft.clone();
@@ -298,7 +303,12 @@ impl Pump {
             Ok(seized) => seized,
             Err(refuse) => return tracing::debug!(mount = %self.live.name(), "it waits on: {}", refuse.text()),
         };
-        let mut writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
+        let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
+        self.return_with(writer);
+    }
+
+    /// Goes on air after another was heard: with its headers, and from where a listener can start.
+    fn return_with(&mut self, mut writer: Writer) {
         self.epoch = writer.epoch();
         writer.begin(&self.origin.content_type);
         writer.handle().set_codec(self.codec.clone());

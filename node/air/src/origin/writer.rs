@@ -76,6 +76,19 @@ impl Writer {
         }
     }
 
+    /// Begins the epoch in the middle of the stream that this splicer was at, with nobody else between.
+    pub(crate) fn go_on(&mut self, mut splicer: Splicer) {
+        drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type));
+        splicer.renew(self.held.epoch);
+        self.joint_told = splicer.joint().is_some();
+        self.splicer = Some(splicer);
+    }
+
+    /// What another writer can go on with.
+    pub(crate) fn into_splicer(self) -> Option<Splicer> {
+        self.splicer
+    }
+
     /// Puts frames into the log; none before it has begun.
     pub(crate) fn push(&mut self, cuts: impl IntoIterator<Item = Cut>) {
         let Some(splicer) = &mut self.splicer else { return };
@@ -140,11 +153,8 @@ impl Writer {
         if newest > before {
             return Err("another source was on air meanwhile".into());
         }
-        match &mut self.splicer {
-            Some(splicer) => {
-                drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type));
-                splicer.renew(self.held.epoch);
-            }
+        match self.splicer.take() {
+            Some(splicer) => self.go_on(splicer),
             None => self.live.fence(self.held.epoch),
         }
         self.handle.set_epoch(self.held.epoch);

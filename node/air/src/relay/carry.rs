@@ -57,9 +57,9 @@ impl Puller<'_> {
         let pump = Pump::start(self.claims.clone(), live, seat, (origin, Login::own()), Some((handle, held))).await;
         let mut pump = if station.in_pieces { pump.by_content().evenly(ahead) } else { pump.by_content() };
         let after = {
-            let body = Body::framed(false, None, BytesMut::new());
+            let mut body = Body::framed(false, None, BytesMut::new());
             tokio::select! {
-                ended = pump.run(&mut bytes, body, titles) => Err(ended),
+                ended = pump.run(&mut bytes, &mut body, titles) => Err(ended),
                 after = self.look(at, &station) => Ok(after),
             }
         };

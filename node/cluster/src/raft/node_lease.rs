@@ -37,9 +37,12 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
                     backoff.reset();
                     raft.set_node_lease(Some(id));
                     let lost = stop.run_until_cancelled(keep(&raft, id)).await;
+                    let is_abandoned = raft.node_lease().is_none();
                     raft.set_node_lease(None);
                     if lost.is_none() {
-                        revoke(&raft, id).await;
+                        if !is_abandoned {
+                            revoke(&raft, id).await;
+                        }
                         return;
                     }
                     tracing::warn!(lease = id, "this node's lease is lost; asking for another");
@@ -53,6 +56,14 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
             }
         }
     })
+}
+
+impl RaftHandle {
+    /// Lets this node's lease run out when the node stops, instead of revoking it: its mounts stay on air until its next process
+    /// has claimed them.
+    pub fn abandon_node_lease(&self) {
+        self.set_node_lease(None);
+    }
 }
 
 async fn grant(raft: &RaftHandle) -> Result<LeaseId, RaftError> {

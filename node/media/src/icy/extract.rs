@@ -1,6 +1,7 @@
 //! Takes the blocks of titles out of another station's stream.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::UNIT_BYTES;
 
@@ -14,7 +15,7 @@ pub enum Part {
 }
 
 /// Where in the stream it is.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 enum At {
     /// So many bytes of sound are left.
     Sound(usize),
@@ -25,7 +26,7 @@ enum At {
 }
 
 /// Takes the blocks out.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IcyExtractor {
     metaint: usize,
     at: At,

@@ -1,5 +1,7 @@
 //! What the log has of one epoch.
 
+use serde::{Deserialize, Serialize};
+
 use super::EpochStart;
 use crate::{Frame, FrameKind};
 
@@ -7,7 +9,7 @@ use crate::{Frame, FrameKind};
 const NOMINAL_BITS_PER_S: u64 = 128_000;
 
 /// What the log has of one epoch.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Epoch {
     pub(super) start: EpochStart,
     frames: usize,

@@ -1,6 +1,7 @@
 //! A chain's logical streams and their header packets (RFC 3533 §4: all BOS pages first, then the other headers).
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::{
     codec::Codec,
@@ -21,7 +22,7 @@ const FLAC_LAST: u8 = 0x80;
 pub(crate) struct NoHeader;
 
 /// A logical stream by its headers.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stream {
     pub(crate) serial: u32,
     pub(crate) codec: Codec,

@@ -1,5 +1,7 @@
 //! The codecs that Ogg carries: what their identification header says and how their granule positions count.
 
+use serde::{Deserialize, Serialize};
+
 use super::modes::Modes;
 
 /// Opus counts granule positions at this rate, whatever the source's rate was (RFC 7845 §4).
@@ -12,7 +14,7 @@ const FLAC_AT_STREAMINFO: usize = 17;
 const US_PER_S: i128 = 1_000_000;
 
 /// What a logical stream carries.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Codec {
     Vorbis {
         rate: u32,

@@ -1,5 +1,7 @@
 //! Block sizes of Vorbis packets (Vorbis I §4.2.4, §4.3.1).
 
+use serde::{Deserialize, Serialize};
+
 /// A mode in the setup header: block flag, window type, transform type, mapping.
 const MODE_BITS: usize = 1 + 16 + 16 + 8;
 /// The count of modes less one stands before them in so many bits.
@@ -8,7 +10,7 @@ const MODES_MAX: usize = 1 << COUNT_BITS;
 const MAPPINGS_MAX: u32 = 64;
 
 /// The two block sizes, and which mode has which; all modes have the long one while the setup header is unknown.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Modes {
     short: u32,
     long: u32,

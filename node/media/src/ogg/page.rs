@@ -1,6 +1,7 @@
 //! Ogg pages (RFC 3533 §6).
 
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use super::crc;
 
@@ -32,7 +33,7 @@ pub(crate) enum Found {
 }
 
 /// What changes when a page is made anew.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marks {
     pub(crate) bos: bool,
     pub(crate) eos: bool,
@@ -43,7 +44,7 @@ pub(crate) struct Marks {
 }
 
 /// A whole page; only made from bytes that `measure` has found to be one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Page {
     pub(crate) data: Bytes,
     pub(crate) continued: bool,

@@ -1,11 +1,12 @@
 //! One logical stream of the chain in force: how the source's pages become those of the log.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::ogg::{Codec, Marks, Page, Stream, packet_heads};
 
 /// One logical stream, as it comes in and as it goes out.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Lane {
     /// Its headers, those that the source sent last.
     stream: Stream,

@@ -1,6 +1,7 @@
 //! Our clusters: small, whole, each with a time code of its own, which can be rewritten where it stands.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::ebml::{self, Element, Vint, id};
 
@@ -69,7 +70,7 @@ impl Place {
 }
 
 /// A cluster that is being put together.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cluster {
     data: Vec<u8>,
     /// Its time code.

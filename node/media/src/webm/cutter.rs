@@ -1,5 +1,7 @@
 //! From blocks to cuts: when a cluster of ours is full, and how long it plays.
 
+use serde::{Deserialize, Serialize};
+
 use super::{
     cluster::{Block, Cluster},
     setup::Setup,
@@ -15,7 +17,7 @@ const CUT_BYTES_MAX: usize = 1024 * 1024;
 const STEP_US_MAX: u64 = 10_000_000;
 
 /// Puts blocks together to cuts.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cutter {
     setup: Setup,
     cluster: Option<Cluster>,
@@ -27,7 +29,7 @@ pub(crate) struct Cutter {
 }
 
 /// A track's latest block.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Seen {
     track: u64,
     time: i64,

@@ -1,12 +1,14 @@
 //! The header of a stream while it is being read.
 
+use serde::{Deserialize, Serialize};
+
 use super::{
     ebml::{self, Child, id},
     setup::Setup,
 };
 
 /// What of a header has come: the EBML header, Info and Tracks.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Header {
     ebml: Vec<u8>,
     /// Info and Tracks in the order in which they came, each at most once.

@@ -1,5 +1,7 @@
 //! What a stream's header says: the tracks, and the unit of its time codes.
 
+use serde::{Deserialize, Serialize};
+
 use super::ebml::{self, id};
 
 /// Nanoseconds of a time code's unit where the header does not say (RFC 9559 §5.1.2.9).
@@ -13,7 +15,7 @@ const TYPE_AUDIO: u64 = 2;
 
 /// What has to be equal for one stream to go on in another's place. Identifiers, names and what programs call
 /// themselves are no part of it.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Setup {
     /// Nanoseconds of a time code's unit.
     pub(crate) scale_ns: u64,
@@ -22,7 +24,7 @@ pub(crate) struct Setup {
 }
 
 /// A TrackEntry (RFC 9559 §5.1.4.1).
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Track {
     number: u64,
     kind: u64,
@@ -34,14 +36,14 @@ struct Track {
     video: Option<Video>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Audio {
     rate_hz: f64,
     output_rate_hz: Option<f64>,
     channels: u64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Video {
     width: u64,
     height: u64,
@@ -50,7 +52,7 @@ struct Video {
 }
 
 /// CodecPrivate, without what may differ.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 enum Private {
     #[default]
     None,

@@ -51,7 +51,15 @@ impl Listening {
 
     /// Chooses the way by what is on air.
     fn choose(&mut self) {
-        let way = self.live.way_for(self.one_chain);
+        self.set_way(self.live.way_for(self.one_chain));
+    }
+
+    /// Whose chunks it is sent.
+    pub(crate) fn way(&self) -> Way {
+        self.way
+    }
+
+    pub(crate) fn set_way(&mut self, way: Way) {
         if way != self.way {
             self.live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
             self.live.line(self.way).listeners.fetch_sub(1, Ordering::Relaxed);

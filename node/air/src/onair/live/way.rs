@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use autoradio_media::{Container, MountLog, OneChain};
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 
@@ -10,8 +11,8 @@ use super::{LiveMount, Sealed, UNPOISONED};
 use crate::onair::chunks::Chunks;
 
 /// How a listener is sent a mount.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Way {
     /// As it came.
     AsSent,
     /// Ogg as one chain.

@@ -1,0 +1,84 @@
+//! Connections that outlive their process: parked by one, resumed by the next.
+
+use std::{collections::BTreeMap, io, os::fd::OwnedFd, sync::Arc};
+
+use autoradio_machine::MountName;
+use autoradio_process::connection_limits::ConnectionLimits;
+use serde::Serialize;
+use tokio::net::TcpStream;
+
+use super::{
+    connection::{Front, Served},
+    listener, source,
+    transport::Transport,
+};
+use crate::{
+    context::Context,
+    handover::{Connection, Parked, Role, Saved, decode, encode},
+    onair::{Listening, LiveMount},
+};
+
+/// Leaves a connection to the next process.
+pub(super) fn park(
+    ctx: &Context,
+    (role, mount): (Role, MountName),
+    socket: TcpStream,
+    state: &impl Serialize,
+    listening: Option<Listening>,
+) -> io::Result<()> {
+    let connection = Connection { role, mount, state: encode(state)? };
+    ctx.handover.park(Parked { connection, socket: socket.into_std()?.into(), _listening: listening });
+    Ok(())
+}
+
+/// Goes on with what the process before left. Listeners are at their mounts when this returns: the clock may begin then.
+pub(super) fn resume(front: &Front, door: &ConnectionLimits, saved: Saved) {
+    let (ctx, total) = (front.context(), saved.connections.len());
+    let mut mounts = BTreeMap::new();
+    for (mount, state) in saved.mounts {
+        let live = ctx.on_air.open(&mount, &ctx.raft.catalog());
+        match decode(&state).map(|state| live.restore(state)) {
+            Ok(true) => drop(mounts.insert(mount, live)),
+            Ok(false) => tracing::info!(%mount, "not taken over: the mount was deleted"),
+            Err(error) => tracing::warn!(%mount, %error, "not taken over: this version cannot read what was saved"),
+        }
+    }
+    let (mut listeners, mut sources) = (0, 0);
+    for (connection, socket) in saved.connections.into_iter().zip(saved.sockets) {
+        let Some(live) = mounts.get(&connection.mount) else { continue };
+        match (resume_one(front, door, live, &connection, socket), connection.role) {
+            (Ok(()), Role::Listener) => listeners += 1,
+            (Ok(()), Role::Source) => sources += 1,
+            (Err(error), role) => tracing::info!(mount = %connection.mount, ?role, %error, "not taken over"),
+        }
+    }
+    if total > 0 {
+        tracing::info!(listeners, sources, lost = total - listeners - sources, "taken over");
+    }
+}
+
+fn resume_one(
+    front: &Front,
+    door: &ConnectionLimits,
+    live: &Arc<LiveMount>,
+    connection: &Connection,
+    socket: OwnedFd,
+) -> io::Result<()> {
+    let socket = std::net::TcpStream::from(socket);
+    socket.set_nonblocking(true)?;
+    let (from, stream) = (socket.peer_addr()?, Transport::Plain(TcpStream::from_std(socket)?));
+    let served: Served = match connection.role {
+        Role::Listener => listener::resume(front.clone(), live, stream, decode(&connection.state)?),
+        Role::Source => Box::pin(source::resume(front.clone(), live.clone(), stream, decode(&connection.state)?)),
+    };
+    let ctx = front.context();
+    let (door, stop, request) = (door.clone(), ctx.stop.clone(), ctx.handover.request());
+    ctx.tasks.spawn(async move {
+        // Who was let in stays, also where there are fewer places now.
+        let _place = (request, door.enter(Some(from.ip())).await.ok().filter(|guest| guest.stay()));
+        if let Some(Err(error)) = stop.run_until_cancelled(served).await {
+            tracing::debug!(%from, %error, "connection ended");
+        }
+    });
+    Ok(())
+}

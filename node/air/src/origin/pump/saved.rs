@@ -1,0 +1,89 @@
+//! A source in the middle of its stream, as it is handed to the next process.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::Origin;
+use autoradio_media::{Cut, Detector, Parser, Splicer};
+use autoradio_policy::answer::Refuse;
+use autoradio_process::backoff::Backoff;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::{Login, Pump, silence_max};
+use crate::{
+    onair::{LiveMount, Seat},
+    origin::{Claims, Writer, seize},
+};
+
+/// How long the source is left unread while the new process finds its cluster: what the kernel holds of it. Then it is read, and
+/// waits as one that gave way.
+const CLAIM_LIMIT: Duration = Duration::from_secs(15);
+/// The first wait between two tries, and the longest.
+const CLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+
+/// What a [`Pump`] knows of its stream.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SavedPump {
+    pub(crate) origin: Origin,
+    login: Login,
+    epoch: u64,
+    is_on_air: bool,
+    detector: Detector,
+    parser: Option<Parser>,
+    splicer: Option<Splicer>,
+    header: Option<Cut>,
+    title: Option<String>,
+    joins: bool,
+    codec: String,
+}
+
+impl Pump {
+    /// Leaves its place on this node, and not its claim.
+    pub(crate) fn save(self) -> SavedPump {
+        let Self { origin, login, epoch, writer, detector, parser, header, title, joins, codec, .. } = self;
+        let (is_on_air, splicer) = (writer.is_some(), writer.and_then(Writer::into_splicer));
+        SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, codec }
+    }
+
+    /// Goes on with the next byte, under a new epoch.
+    pub(crate) async fn resume(claims: Claims, live: Arc<LiveMount>, seat: Seat, saved: SavedPump) -> Self {
+        let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, codec } =
+            saved;
+        let silence_max = silence_max(origin.priority, &codec);
+        let fresh = Self::start(claims, live, seat, (origin, login), None).await;
+        let mut pump = Self { epoch, detector, parser, header, title, joins, codec, silence_max, ..fresh };
+        if is_on_air && let Some(writer) = pump.claim_again().await {
+            pump.go_on_with(writer, splicer);
+        }
+        pump.received();
+        pump
+    }
+
+    async fn claim_again(&self) -> Option<Writer> {
+        let (deadline, mut backoff) = (Instant::now() + CLAIM_LIMIT, Backoff::new(CLAIM_EVERY.0, CLAIM_EVERY.1));
+        loop {
+            match seize(&self.claims, &self.live, &self.origin, &self.seat).await {
+                Ok((handle, held)) => {
+                    return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
+                }
+                Err(Refuse::Busy(_)) if Instant::now() < deadline => sleep(backoff.step()).await,
+                Err(refuse) => {
+                    tracing::warn!(mount = %self.live.name(), "the source that was taken over waits: {}", refuse.text());
+                    return None;
+                }
+            }
+        }
+    }
+
+    fn go_on_with(&mut self, mut writer: Writer, splicer: Option<Splicer>) {
+        let nobody_between = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch);
+        match splicer {
+            Some(splicer) if nobody_between => writer.go_on(splicer),
+            Some(_) => return self.return_with(writer),
+            // It is not known yet what it sends.
+            None => self.title.iter().for_each(|title| writer.title(title)),
+        }
+        writer.handle().set_codec(self.codec.clone());
+        (self.epoch, self.writer) = (writer.epoch(), Some(writer));
+    }
+}

@@ -1,0 +1,191 @@
+//! Restarts that no listener and no source notices.
+
+use std::net::SocketAddr;
+
+use autoradio_media::{
+    Detector, EpochStart, LogLimits, MountLog, OneChain, Splicer,
+    icy::{IcyExtractor, Part},
+};
+use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
+use base64::Engine;
+use bytes::{Bytes, BytesMut};
+use rustix::process::Signal;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::timeout,
+};
+
+use crate::support::{LIMIT, eventually};
+
+mod service;
+use service::Service;
+
+const SONG: &[u8] = include_bytes!("../../src/demo/assets/loop.opus");
+
+/// Ten seconds of MP3 whose frames say their numbers.
+fn numbered_frames() -> Bytes {
+    (0..400).flat_map(|number| [&b"\xff\xfb\x90\x00"[..], format!("{number:413}").as_bytes()].concat()).collect()
+}
+
+/// What is heard of an Ogg stream where nothing restarts: as it is, and by browsers.
+fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
+    let (mut log, mut one) = (MountLog::new(LogLimits::default()), OneChain::default());
+    let mut splicer = Splicer::new(1, "audio/ogg", &log);
+    log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None })
+        .expect("it is the first");
+    let cuts = Detector::new("audio/ogg").push(stream).expect("it is Ogg").cuts;
+    cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).expect("it is the next"));
+    one.follow(&log);
+    [&log, one.log()].map(|log| log.frames().flat_map(|frame| frame.data.clone()).collect())
+}
+
+async fn send(front: SocketAddr, request: &str) -> std::io::Result<TcpStream> {
+    let mut stream = TcpStream::connect(front).await?;
+    stream.write_all(request.as_bytes()).await.map(|()| stream)
+}
+
+async fn is_ok(stream: &mut TcpStream) -> bool {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(timeout(LIMIT, stream.read_u8()).await.expect("an answer").expect("a whole head"));
+    }
+    head[8..].starts_with(b" 200 ")
+}
+
+/// It sends its stream as one chunk, so that each restart is in the middle of one.
+struct Source(TcpStream, Bytes);
+
+impl Source {
+    async fn start(service: &Service, mount: &str, content_type: &str, all: &Bytes) -> Self {
+        let mut admin = AdminClient::connect(format!("http://{}", service.clients)).await.expect("it answers");
+        let request =
+            CreateMountRequest { name: mount.into(), settings: Some(MountSettings::default()), ..Default::default() };
+        let reply = admin.create_mount(request).await.expect("the mount is created").into_inner();
+        let login = format!("{}:{}", reply.mount.expect("the mount").username, reply.password);
+        let (login, length) = (base64::engine::general_purpose::STANDARD.encode(login), all.len());
+        let request = format!(
+            "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\nContent-Type: {content_type}\r\n\
+             Transfer-Encoding: chunked\r\n\r\n{length:x}\r\n"
+        );
+        let mut source = Self(send(service.front, &request).await.expect("it answers"), all.clone());
+        assert!(is_ok(&mut source.0).await);
+        // Less than a burst: all listeners start at the beginning.
+        source.send(length / 8).await;
+        source
+    }
+
+    async fn send(&mut self, bytes: usize) {
+        self.0.write_all(&self.1.split_to(bytes)).await.expect("the source is still connected");
+    }
+}
+
+struct Listener {
+    stream: TcpStream,
+    icy: Option<IcyExtractor>,
+    heard: Vec<u8>,
+    expected: Bytes,
+}
+
+impl Listener {
+    async fn start(front: SocketAddr, mount: &str, header: &str, expected: Bytes) -> Self {
+        let mut stream = send(front, &format!("GET {mount} HTTP/1.0\r\n{header}\r\n\r\n")).await.expect("it answers");
+        assert!(is_ok(&mut stream).await);
+        Self { stream, icy: header.starts_with("Icy").then(|| IcyExtractor::new(16_000)), heard: Vec::new(), expected }
+    }
+
+    async fn hear(&mut self, percent: usize) {
+        while self.heard.len() < self.expected.len() * percent / 100 {
+            let mut read = BytesMut::with_capacity(1 << 16);
+            let count = timeout(LIMIT, self.stream.read_buf(&mut read)).await.expect("more comes").expect("no reset");
+            assert!(count > 0, "dropped after {} bytes", self.heard.len());
+            let read = read.freeze();
+            for part in self.icy.as_mut().map_or_else(|| vec![Part::Sound(read.clone())], |icy| icy.push(&read)) {
+                if let Part::Sound(sound) = part {
+                    self.heard.extend(sound);
+                }
+            }
+            assert!(self.expected.starts_with(&self.heard), "other bytes before {}", self.heard.len());
+        }
+    }
+}
+
+/// Tells all to restart at once, and starts each anew when all others that are to come have said that they wait for it.
+async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
+    let mut left: Vec<_> = (0..services.len()).collect();
+    services.iter_mut().for_each(|service| assert!(!service.has_ended()));
+    services.iter().for_each(|service| service.signal(Signal::USR2));
+    while !left.is_empty() {
+        let ended = eventually("one has ended, and the others wait for it", async || {
+            for source in &mut *sources {
+                source.send(7).await;
+            }
+            let ended: Vec<_> = (0..services.len()).filter(|index| services[*index].has_ended()).collect();
+            assert!(ended.len() <= 1, "down at the same time: {ended:?}");
+            let ended = *ended.first()?;
+            let waits =
+                |index: &usize| *index == ended || services[*index].told.contains(&format!("restart: for n{ended}"));
+            left.iter().all(waits).then_some(ended)
+        })
+        .await;
+        left.retain(|index| *index != ended);
+        let mut newcomer =
+            send(services[ended].front, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").await.expect("the port stays open");
+        services[ended].start();
+        assert!(is_ok(&mut newcomer).await);
+    }
+}
+
+async fn nobody_notices(nodes: usize) {
+    let mut services = Service::cluster(nodes);
+    for service in &services {
+        let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
+        eventually("it is ready", async || is_ok(&mut send(service.front, request).await.ok()?).await.then_some(()))
+            .await;
+    }
+    let (mp3, ogg) = (numbered_frames(), Bytes::from(SONG.repeat(2)));
+    let [chained, one_chain] = undisturbed(&ogg);
+    let mut sources = [
+        Source::start(&services[0], "/a", "audio/mpeg", &mp3).await,
+        Source::start(&services[0], "/b", "audio/ogg", &ogg).await,
+    ];
+    let kinds = [
+        ("/a", "A: a", &mp3),
+        ("/a", "Icy-MetaData: 1", &mp3),
+        ("/b", "A: a", &chained),
+        ("/b", "User-Agent: Mozilla/5.0", &one_chain),
+    ];
+    let all = services.iter().flat_map(|service| {
+        kinds.map(|(mount, header, bytes)| Listener::start(service.front, mount, header, bytes.clone()))
+    });
+    let mut listeners = futures_util::future::join_all(all).await;
+    // Into the second song, whose pages browsers get rewritten.
+    for source in &mut sources {
+        source.send(source.1.len() * 3 / 5).await;
+    }
+    for listener in &mut listeners {
+        listener.hear(55).await;
+    }
+    restart_all(&mut services, &mut sources).await;
+    for source in &mut sources {
+        source.send(source.1.len()).await;
+    }
+    for listener in &mut listeners {
+        listener.hear(100).await;
+    }
+    // A stop is none of that: nothing is stored, and nothing is kept open.
+    services[0].signal(Signal::TERM);
+    eventually("it has ended", async || services[0].has_ended().then_some(())).await;
+    assert!(services[0].stored.is_none());
+    timeout(LIMIT, listeners[0].stream.read_to_end(&mut Vec::new())).await.expect("an end").expect("in order");
+}
+
+#[tokio::test]
+async fn a_single_node_restarts_and_no_byte_is_lost_or_doubled() {
+    nobody_notices(1).await;
+}
+
+#[tokio::test]
+async fn three_that_are_told_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled() {
+    nobody_notices(3).await;
+}

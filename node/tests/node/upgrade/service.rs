@@ -1,0 +1,111 @@
+//! The daemon as a service, with the test in systemd's part: the notify socket and the file descriptor store.
+
+use std::{
+    io::IoSliceMut,
+    mem::MaybeUninit,
+    net::SocketAddr,
+    os::{fd::OwnedFd, unix::net::UnixDatagram},
+    process::{Child, Command, Stdio},
+};
+
+use rustix::{
+    net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg},
+    process::{Pid, Signal, kill_process},
+};
+use tempfile::TempDir;
+
+use crate::support::free_addr;
+
+/// Killed when dropped.
+pub(super) struct Service {
+    pub(super) front: SocketAddr,
+    pub(super) clients: SocketAddr,
+    pub(super) stored: Option<OwnedFd>,
+    /// All that it told systemd.
+    pub(super) told: String,
+    options: Vec<String>,
+    notify: UnixDatagram,
+    child: Option<Child>,
+    dir: TempDir,
+}
+
+impl Service {
+    /// So many, started as one cluster.
+    pub(super) fn cluster(count: usize) -> Vec<Self> {
+        let peers: Vec<_> = (0..count).map(|index| (format!("n{index}"), format!("http://{}", free_addr()))).collect();
+        let all = peers.iter().map(|(name, url)| format!("{name}={url}")).collect::<Vec<_>>().join(",");
+        peers.iter().map(|(name, url)| Self::new(name, url, &all)).collect()
+    }
+
+    fn new(name: &str, peer_url: &str, all: &str) -> Self {
+        let (dir, front, clients) = (tempfile::tempdir().expect("a folder"), free_addr(), free_addr());
+        let notify = UnixDatagram::bind(dir.path().join("notify")).expect("a socket");
+        let options = format!(
+            "run --name={name} --icecast=off --liquidsoap=off --public-ip=127.0.0.1 --http-listen={front} \
+             --dns-listen=127.0.0.1:0 --listen-client-urls=http://{clients} --listen-peer-urls={peer_url} \
+             --initial-advertise-peer-urls={peer_url} --initial-cluster={all}"
+        );
+        let options = options.split(' ').map(str::to_owned).collect();
+        let mut service = Self { front, clients, stored: None, told: String::new(), options, notify, child: None, dir };
+        service.start();
+        service
+    }
+
+    /// Starts a process, with what is in the store.
+    pub(super) fn start(&mut self) {
+        let passed = "exec 3<&0 </dev/null; export LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover;";
+        let (first, input) = match &self.stored {
+            Some(stored) => (passed, stored.try_clone().expect("a duplicate").into()),
+            None => ("", Stdio::null()),
+        };
+        let (mut program, dir) = (Command::new("sh"), self.dir.path());
+        program.args(["-c", &format!("{first} exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_autoradio-node")]);
+        program
+            .args(&self.options)
+            .arg("--data-dir")
+            .arg(dir.join("data"))
+            .arg("--admin-socket")
+            .arg(dir.join("admin"));
+        program.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
+        program.env("AUTORADIO_ENVIRONMENT_FILES", "none").env("NOTIFY_SOCKET", dir.join("notify"));
+        self.child = Some(program.stdin(input).spawn().expect("it starts"));
+    }
+
+    pub(super) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(self.child.as_ref().expect("it was started")), signal).expect("it runs");
+    }
+
+    /// Takes in what it has said; whether its process has ended, which has to be in order.
+    pub(super) fn has_ended(&mut self) -> bool {
+        let status = self.child.as_mut().and_then(|child| child.try_wait().expect("it is our child"));
+        while self.hear() {}
+        status.inspect(|status| assert!(status.success(), "{status}")).is_some()
+    }
+
+    fn hear(&mut self) -> bool {
+        let (mut text, mut space) = ([0; 4096], [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))]);
+        let (mut control, flags) =
+            (RecvAncillaryBuffer::new(&mut space), RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC);
+        let Ok(heard) = recvmsg(&self.notify, &mut [IoSliceMut::new(&mut text)], &mut control, flags) else {
+            return false;
+        };
+        let text = String::from_utf8_lossy(&text[..heard.bytes]);
+        match (&*text, control.drain().next()) {
+            ("FDSTORE=1\nFDNAME=handover\nFDPOLL=0\n", Some(RecvAncillaryMessage::ScmRights(mut sent))) => {
+                self.stored = sent.next()
+            }
+            ("FDSTOREREMOVE=1\nFDNAME=handover\n", _) => self.stored = None,
+            _ => {}
+        }
+        self.told.push_str(&text);
+        true
+    }
+}
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            let _gone = (child.kill(), child.wait());
+        }
+    }
+}
