@@ -4,8 +4,9 @@
 const INSIDE: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
 /// What clients see: port 2379 serves it, tells of it by reflection, and turns it into JSON.
-const CLIENTS: [&str; 12] = [
+const CLIENTS: [&str; 13] = [
     "proto/admin.proto",
+    "proto/ops.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
     "proto/etcd/kv.proto",

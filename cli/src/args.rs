@@ -10,6 +10,7 @@ use crate::{
     files::FileCommand,
     keep::{NodeCommand, RaftCommand},
     mount_settings::{SETTINGS, Settings, TranscodeArgs},
+    ops::OpsCommand,
 };
 
 /// What the settings are that all nodes share.
@@ -95,6 +96,8 @@ pub(crate) enum Command {
         #[arg(short, long)]
         watch: bool,
     },
+    #[command(flatten)]
+    Ops(OpsCommand),
     /// Make a mount; prints its user and password, this once
     CreateMount {
         /// The mount's path, such as /live.mp3
@@ -182,6 +185,9 @@ pub(crate) enum Command {
     Drain {
         /// The node's name or id
         node: String,
+        /// Wait until its listeners have gone, at most so long, such as 30m
+        #[arg(long, value_name = "TIME", value_parser = duration::parse_limit)]
+        wait: Option<Duration>,
     },
     /// Let a drained node take listeners and sources again
     Undrain {

@@ -52,6 +52,7 @@ impl Session {
     pub(crate) async fn run(&self, command: &Command) -> Result<Outcome, CliError> {
         match command {
             Command::Status { .. } => self.status().await,
+            Command::Ops(command) => self.operate(command).await,
             Command::CreateMount { name, username, settings } => self.create(name, username, settings.to_wire()).await,
             Command::CreateTranscodingMount { name, transcode, settings } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };
@@ -72,7 +73,11 @@ impl Session {
             }
             Command::DeleteMount { name, .. } => self.delete(name).await,
             Command::ResetPassword { name, .. } => self.reset(name).await,
-            Command::Drain { node } => self.set_drained(node, true).await,
+            Command::Drain { node, wait } => {
+                let drained = self.set_drained(node, true).await?;
+                let Some(limit) = wait else { return Ok(drained) };
+                self.until_empty(node, *limit).await.map(|()| drained)
+            }
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
             Command::Backup => self.backup().await,

@@ -173,7 +173,7 @@ async fn the_version_needs_no_daemon() {
 
 #[tokio::test]
 async fn without_a_daemon_every_other_command_says_so() {
-    let command = Command::Drain { node: "host1".into() };
+    let command = Command::Drain { node: "host1".into(), wait: None };
     let error = session(Output::Table).run(&command).await.unwrap_err();
     assert!(matches!(error, CliError::NoSocket(_)), "{error}");
 }

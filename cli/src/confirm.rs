@@ -15,6 +15,7 @@ use crate::{
     error::CliError,
     files::FileCommand,
     keep::NodeCommand,
+    ops::OpsCommand,
 };
 
 /// How long the question stands at a terminal.
@@ -39,6 +40,7 @@ struct Question {
 /// The question before a command; `None` where it can be taken back, or takes nothing away.
 ///
 /// All commands are listed, so that a new one is never done without a question by oversight.
+#[allow(clippy::too_many_lines, reason = "a table of all commands")]
 fn question(command: &Command) -> Option<Question> {
     let (what, text, yes) = match command {
         Command::DeleteMount { name, yes } => {
@@ -46,6 +48,11 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Delete {name}, its password and its settings, and cut its source off?");
             (format!("delete-mount {name}"), text, yes)
         }
+        Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
+            "apply --prune".into(),
+            "Delete all mounts that the file does not name (--dry-run shows them)?".into(),
+            yes,
+        ),
         Command::ResetPassword { name, yes } => {
             let name = clean::line(name);
             let text = format!("Make a new password for {name}? Encoders that have the old one are not let in again.");
@@ -94,6 +101,8 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Node(NodeCommand::List)
         | Command::User { command: UserCommand::Add { .. } | UserCommand::List }
         | Command::Status { .. }
+        | Command::Ops(OpsCommand::Doctor { .. } | OpsCommand::Check { .. } | OpsCommand::Events { .. })
+        | Command::Ops(OpsCommand::Apply { .. } | OpsCommand::Import { .. } | OpsCommand::Hook(_))
         | Command::CreateMount { .. }
         | Command::CreateTranscodingMount { .. }
         | Command::Dj { .. }

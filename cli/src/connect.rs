@@ -26,6 +26,9 @@ const PORT: u16 = 2379;
 /// The longest that one of several servers may keep the next one waiting.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
 
+/// How often a silent server is asked whether it lives: `events` would wait for a dead one for ever.
+const KEEP_ALIVE: Duration = Duration::from_secs(10);
+
 /// Why there is no connection when nothing at all was heard.
 const LATE: &str = "no answer in time";
 
@@ -144,16 +147,17 @@ async fn by_servers(servers: &[Server], tls: Option<&TlsConnector>, deadline: In
         match by_server(address, tls, deadline.min(Instant::now() + CONNECT_MAX)).await {
             Ok(channel) => return Ok(channel),
             Err(reason) if servers.len() == 1 => {
-                return Err(CliError::Connect { address: address.clone(), reason });
+                return Err(CliError::NoServer { address: address.clone(), reason });
             }
             Err(reason) => failed.push(format!("{address}: {reason}")),
         }
     }
-    Err(CliError::Connect { address: "any of the servers".into(), reason: failed.join(", ") })
+    Err(CliError::NoServer { address: "any of the servers".into(), reason: failed.join(", ") })
 }
 
 async fn by_server(address: &str, tls: Option<TlsConnector>, deadline: Instant) -> Result<Channel, String> {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| error.to_string())?;
+    let endpoint = endpoint.http2_keep_alive_interval(KEEP_ALIVE);
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).to_owned();
     let to = address.to_owned();
     let dial = service_fn(move |_: Uri| {
@@ -251,5 +255,6 @@ mod tests {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
         let refused = Target::Servers(vec![plain(&free)], Files::default()).connect(soon()).await.unwrap_err();
         assert!(refused.to_string().contains(&free) && refused.to_string().contains("refused"), "{refused}");
+        assert!(refused.to_string().contains("listens on loopback"), "{refused}");
     }
 }

@@ -36,8 +36,15 @@ pub(crate) enum CliError {
     NobodyListens(PathBuf),
     #[error("{0} may not be opened by this user: try sudo, or have yourself added to the group that owns it")]
     SocketDenied(PathBuf),
-    #[error("cannot connect to {address}: {reason}; does autoradio-node run there, and is the port open to here?")]
+    #[error("cannot connect to {address}: {reason}; does autoradio-node run?")]
     Connect { address: String, reason: String },
+    #[error(
+        "cannot connect to {address}: {reason}; does autoradio-node run there? Port 2379 listens on loopback only, unless \
+         --listen-client-urls says otherwise: run radioctl on the node itself, or open the port with TLS"
+    )]
+    NoServer { address: String, reason: String },
+    #[error("{node} is drained, but not empty in time (listeners: {left}); wait again, or stop it and cut them off")]
+    NotEmpty { node: String, left: u32 },
     #[error("{path}: {reason}")]
     TlsFile { path: PathBuf, reason: String },
     #[error("no password: {0}")]
@@ -92,13 +99,16 @@ impl CliError {
         match self {
             Self::Usage(_) | Self::NobodyToAsk(_) => Exit::Usage,
             Self::SocketDenied(_) | Self::NoPassword(_) => Exit::NotAllowed,
-            Self::TimedOut { .. } | Self::Broken { effect: Effect::Changes, .. } => Exit::TimedOut,
+            Self::TimedOut { .. } | Self::NotEmpty { .. } | Self::Broken { effect: Effect::Changes, .. } => {
+                Exit::TimedOut
+            }
             Self::Refused { status, .. } => Exit::of(status.code()),
             Self::NotAgreed(_)
             | Self::TlsFile { .. }
             | Self::NoSocket(_)
             | Self::NobodyListens(_)
             | Self::Connect { .. }
+            | Self::NoServer { .. }
             | Self::Broken { .. }
             | Self::Incomplete { .. }
             | Self::File { .. }

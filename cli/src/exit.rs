@@ -24,7 +24,7 @@ pub(crate) enum Exit {
     NoMajority = 6,
     /// No answer in time: it may have happened.
     TimedOut = 7,
-    /// `status` only: all is served, but something is to be done.
+    /// `status` and `doctor` only: all is served, but something is to be done.
     Degraded = 8,
     /// `status` only: there is no majority.
     Down = 9,
@@ -35,7 +35,7 @@ pub(crate) const HELP: &str = "\
 Exit codes:
   0 ok           1 failed         2 usage          3 not found      4 conflict
   5 not allowed  6 no majority    7 timed out, may have happened
-  8 degraded     9 down           (these two from status only)";
+  8 degraded     9 down           (from status and doctor; check has Nagios' codes)";
 
 impl Exit {
     /// The code of what a server answered.

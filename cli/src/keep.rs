@@ -19,7 +19,7 @@ use tonic::{Response, Status, transport::Channel};
 use crate::{
     command::{Outcome, Session, failed},
     error::{CliError, Effect},
-    json,
+    json, progress,
     render::{self, Look},
 };
 
@@ -97,6 +97,7 @@ impl Session {
     /// `raft …`.
     pub(crate) async fn raft(&self, command: &RaftCommand) -> Result<Outcome, CliError> {
         let RaftCommand::Recover { confirm } = command;
+        let _progress = progress::waiting("raft recover");
         let request = RecoverRequest { confirm: confirm.clone().unwrap_or_default() };
         let ask = async |mut keep: Keep| keep.recover(request).await;
         let reply = self.ask_keep("raft recover", MAKING, ask).await?;
@@ -110,6 +111,7 @@ impl Session {
             let reason = "a backup is no text for a terminal: write it to a file, radioctl backup > autoradio.snapshot";
             return Err(CliError::Usage(reason.into()));
         }
+        let bar = progress::waiting("backup");
         let ask = async |mut keep: Keep| keep.backup(BackupRequest {}).await;
         let mut pieces = self.ask_keep("backup", self.timeout, ask).await?;
         let mut left = None;
@@ -121,6 +123,8 @@ impl Session {
                 Some(piece) => {
                     io::stdout().lock().write_all(&piece.data).map_err(CliError::Output)?;
                     left = Some(piece.remaining_bytes);
+                    let done = bar.position() + piece.data.len() as u64;
+                    progress::bytes(&bar, done, done.saturating_add(piece.remaining_bytes));
                 }
             }
         }
@@ -133,13 +137,18 @@ impl Session {
     /// `restore FILE`.
     pub(crate) async fn restore(&self, file: &Path) -> Result<Outcome, CliError> {
         let bytes = read(file)?;
-        let ask = async |mut keep: Keep| {
-            let mut pieces: Vec<Piece> = Vec::new();
-            for chunk in bytes.chunks(PIECE_BYTES) {
-                pieces.push(Piece { data: chunk.to_vec().into(), remaining_bytes: 0 });
+        let bar = progress::waiting("restore");
+        let shown = bar.downgrade();
+        let pieces = (0..bytes.len()).step_by(PIECE_BYTES).map(move |from| {
+            let to = bytes.len().min(from + PIECE_BYTES);
+            match shown.upgrade() {
+                Some(bar) if to == bytes.len() => progress::wait(&bar, "starting the new cluster"),
+                Some(bar) => progress::bytes(&bar, to as u64, bytes.len() as u64),
+                None => {}
             }
-            keep.restore(tokio_stream::iter(pieces)).await
-        };
+            Piece { data: bytes[from..to].to_vec().into(), remaining_bytes: 0 }
+        });
+        let ask = async |mut keep: Keep| keep.restore(tokio_stream::iter(pieces)).await;
         let what = format!("restore {}", file.display());
         let reply: RestoreReply = self.ask_keep(&what, MAKING, ask).await?;
         Ok(self.done(|| render::restored(&reply), || json::Restored::from(reply.clone())))
@@ -165,7 +174,7 @@ fn late(what: &str, effect: Effect, limit: Duration) -> CliError {
 }
 
 /// The file, or standard input for `-`.
-fn read(file: &Path) -> Result<Vec<u8>, CliError> {
+pub(crate) fn read(file: &Path) -> Result<Vec<u8>, CliError> {
     let failed = |error: io::Error| CliError::File { path: PathBuf::from(file), reason: error.to_string() };
     if file == Path::new("-") {
         let mut bytes = Vec::new();

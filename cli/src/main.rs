@@ -6,17 +6,23 @@ mod command;
 mod confirm;
 mod connect;
 mod dj;
+mod drain;
 mod duration;
 mod error;
 mod exit;
 mod files;
+mod help;
 mod json;
 mod keep;
 mod login;
 mod mount_settings;
+mod near_words;
+mod ops;
 mod people;
+mod progress;
 mod render;
 mod route;
+mod screen;
 mod shared;
 mod tls;
 mod trust;
@@ -27,7 +33,7 @@ use std::{
     time::Duration,
 };
 
-use clap::Parser;
+use clap::CommandFactory;
 
 use crate::{
     args::{Args, Command, Output},
@@ -42,19 +48,32 @@ use crate::{
 /// Between two screens of `status --watch`.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// Clears the terminal and goes to its top left corner.
-const CLEAR: &str = "\u{1b}[H\u{1b}[2J";
+/// Height of a terminal that does not tell.
+const ROWS: u16 = 24;
 
 /// Width of a terminal that does not tell.
 const WIDTH: u16 = 80;
 
 fn main() -> ExitCode {
-    let args = match Args::try_parse() {
+    let args = match near_words::parse(&std::env::args_os().collect::<Vec<_>>()) {
         Ok(args) => args,
+        Err(error) if error.use_stderr() && is_check() => return check_failed(&error).into(),
         Err(error) => return misused(&error).into(),
     };
     let output = args.output;
-    run(args).unwrap_or_else(|error| report(&error, output)).into()
+    run(args).unwrap_or_else(|error| if is_check() { check_failed(&error) } else { report(&error, output) }).into()
+}
+
+/// Whether `check` is meant, also in a line that cannot be understood.
+fn is_check() -> bool {
+    Args::command().ignore_errors(true).try_get_matches().is_ok_and(|line| line.subcommand_name() == Some("check"))
+}
+
+/// Our code for a wrong command line is Nagios' for a dead service.
+fn check_failed(error: &dyn std::error::Error) -> Exit {
+    let outcome = ops::unknown(&error.to_string());
+    let _ = print(&outcome.text);
+    outcome.exit
 }
 
 fn run(args: Args) -> Result<Exit, CliError> {
@@ -85,14 +104,18 @@ fn run(args: Args) -> Result<Exit, CliError> {
 
 /// Shows it again and again, until it is interrupted or nobody reads it any more.
 async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
-    let clear = if session.output == Output::Table && io::stdout().is_terminal() { CLEAR } else { "" };
+    let is_screen = session.output == Output::Table && io::stdout().is_terminal();
     loop {
+        // The window may have another size by now.
+        let session = Session { look: look(), ..session.clone() };
+        let rows = || crossterm::terminal::size().ok().map(|(_, rows)| rows).filter(|rows| *rows > 0).unwrap_or(ROWS);
+        let show = |text: &str| if is_screen { print(&screen::redraw(text, rows().into())) } else { print(text) };
         match session.run(command).await {
-            Ok(outcome) => print(&format!("{clear}{}", outcome.text))?,
+            Ok(outcome) => show(&outcome.text)?,
             Err(error @ CliError::Usage(_)) => return Err(error),
             // A node that restarts is what one watches for.
             Err(error) => {
-                print(clear)?;
+                show("")?;
                 report(&error, session.output);
             }
         }

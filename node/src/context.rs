@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use autoradio_air::onair::OnAir;
+use autoradio_air::{Reporter, onair::OnAir};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_process::lasting::Lasting;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{config::Config, metrics::Metrics};
+use crate::{
+    config::{Addresses, Config},
+    metrics::Metrics,
+};
 
 /// What every part of a running node shares. Cheap to clone.
 #[derive(Clone)]
@@ -42,6 +45,7 @@ impl Context {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
         let lasting = Lasting::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
         let peers = raft.peers().clone();
+        let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
         let air = autoradio_air::Context {
             config: Arc::new(config.air()),
             raft: raft.clone(),
@@ -51,6 +55,7 @@ impl Context {
             handover: Arc::default(),
             transcoders: autoradio_air::Transcoders::default(),
             metrics: metrics.air.clone(),
+            reporter: Arc::new(Reporter::new(config.name.clone(), metrics.air.clone(), plain_addresses)),
             stop: stop.clone(),
             tasks: tasks.clone(),
             lasting: lasting.clone(),

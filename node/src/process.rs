@@ -24,7 +24,7 @@ use crate::{
         resolve,
     },
     daemon::{Daemon, SetupError, Start, StartError, identity, socket},
-    log, notify, restart,
+    log, notify, progress, restart,
     watchdog::{self, Ending},
 };
 
@@ -106,6 +106,7 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
         None => Start::Init,
         Some((host, token_file)) => how_to_join(host, token_file.as_deref())?,
     };
+    let _progress = progress::show(&config);
     if let Some(path) = &config.admin_socket
         && let Some(reply) = ask_daemon(path, &start, &config.given).await?
     {
@@ -170,6 +171,7 @@ fn configure(options: &Options, facts: Facts) -> anyhow::Result<Config> {
 
 /// `autoradio-node run`.
 async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
+    let _progress = progress::show(&config);
     let mut signals = Signals::heed(ending)?;
     let Some(daemon) = signals.or(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
     let daemon = daemon?;

@@ -143,7 +143,7 @@ fn urls(mount: &MountInfo) -> String {
 }
 
 /// Whether frames come in.
-pub(super) fn is_on_air(mount: &MountInfo) -> bool {
+pub(crate) fn is_on_air(mount: &MountInfo) -> bool {
     !mount.origin.is_empty() && !mount.waiting
 }
 

@@ -10,7 +10,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_process::{lasting::Lasting, open_files::Places};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Metrics, handover::Handover, onair::OnAir, transcoders::Transcoders};
+use crate::{Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
 
 /// Whether and how to run a program that is not ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,6 +64,8 @@ pub struct Context {
     pub transcoders: Transcoders,
     /// What is counted here.
     pub metrics: Arc<Metrics>,
+    /// Where events and visits are told.
+    pub reporter: Arc<Reporter>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Owns tasks that end by themselves.

@@ -1,11 +1,11 @@
 //! What is counted of sources, listeners and sound.
 
 use prometheus_client::{
-    metrics::{counter::Counter, gauge::Gauge},
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
 
-use crate::{icecast_state::SharedState, problems::Problems};
+use crate::{Timer, icecast_state::SharedState, problems::Problems};
 
 /// What is counted of sources, listeners and sound.
 #[derive(Debug, Default)]
@@ -36,6 +36,26 @@ pub struct Metrics {
     pub splices_new_chain_total: Counter,
     /// Frames that a subscriber could not get any more from anybody.
     pub frames_lost_total: Counter,
+    /// Bytes of sound sent to other nodes.
+    pub fabric_sent_bytes_total: Counter,
+    /// Bytes of sound received from other nodes.
+    pub fabric_received_bytes_total: Counter,
+    /// Answers of the front, by status.
+    pub responses_total: Family<[(&'static str, u16); 1], Counter>,
+    /// From a listener's request to its answer.
+    pub listener_wait: Timer,
+    /// How long listeners stayed.
+    pub listener_session: Timer,
+    /// How long hooks took to take an event.
+    pub hook_delivery: Timer,
+    /// Events that a hook did not get.
+    pub hooks_failed_total: Counter,
+    /// Lines that did not reach the access log.
+    pub access_log_lost_total: Counter,
+    /// Starts of liquidsoap for transcoding.
+    pub transcoder_starts_total: Counter,
+    /// Times that it ended by itself, or could not be started.
+    pub transcoder_failures_total: Counter,
     /// Starts of the local Icecast.
     pub icecast_starts_total: Counter,
     /// Reconnects of this node's feeds to its local Icecast.
@@ -60,11 +80,30 @@ impl Metrics {
             ("splices_continued", "Epochs that continued the logical stream", &self.splices_continued_total),
             ("splices_new_chain", "Epochs that began a new chain", &self.splices_new_chain_total),
             ("frames_lost", "Frames that nobody had any more", &self.frames_lost_total),
+            ("fabric_sent_bytes", "Bytes of sound sent to other nodes", &self.fabric_sent_bytes_total),
+            ("fabric_received_bytes", "Bytes of sound received from other nodes", &self.fabric_received_bytes_total),
+            ("hooks_failed", "Events that a hook did not get", &self.hooks_failed_total),
+            ("access_log_lost", "Lines that did not reach the access log", &self.access_log_lost_total),
+            ("transcoder_starts", "Starts of liquidsoap for transcoding", &self.transcoder_starts_total),
+            ("transcoder_failures", "Times that liquidsoap ended, or did not start", &self.transcoder_failures_total),
             ("icecast_starts", "Starts of the local Icecast", &self.icecast_starts_total),
             ("icecast_feeds", "Connections made to feed the local Icecast", &self.icecast_feeds_total),
         ] {
             registry.register(name, help, counter.clone());
         }
         registry.register("listeners", "Listeners now", self.listeners.clone());
+        registry.register("http_responses", "Answers of the front, by status", self.responses_total.clone());
+        for (name, help, timer) in self.timers() {
+            registry.register(format!("{name}_seconds"), help, timer.histogram.clone());
+        }
+    }
+
+    /// The timers, with their names and what they mean.
+    pub fn timers(&self) -> [(&'static str, &'static str, &Timer); 3] {
+        [
+            ("listener_wait", "From a listener's request to its answer", &self.listener_wait),
+            ("listener_session", "How long listeners stayed", &self.listener_session),
+            ("hook_delivery", "How long a hook took to take an event, with all tries", &self.hook_delivery),
+        ]
     }
 }

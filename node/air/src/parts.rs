@@ -10,9 +10,10 @@ use crate::{
     fabric::{self, Fabric},
     fallback, front,
     handover::Saved,
+    hooks,
     icecast::{self, IcecastError},
     origin::Claims,
-    relay,
+    relay, report,
     tap::LogTap,
     transcode,
 };
@@ -27,6 +28,8 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     let addresses = front::start(&claims, front, pages, saved);
     tracing::info!(?addresses, "taking sources and listeners");
     ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(clock::keep_time(ctx, stop)));
+    ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
+    ctx.lasting.keep("the announcer of events", ctx.clone(), |ctx, stop| Box::pin(report::announce(ctx, stop)));
     fabric::start(ctx);
     fallback::start(claims.clone());
     relay::start(claims.clone());

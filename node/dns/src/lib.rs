@@ -3,6 +3,7 @@
 mod context;
 mod handler;
 mod limit;
+pub mod lookup;
 mod metrics;
 mod reply;
 mod server;

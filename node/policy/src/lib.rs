@@ -8,6 +8,8 @@ pub mod clocks;
 pub mod compaction;
 pub mod dice;
 pub mod dns;
+pub mod doctor;
+pub mod event;
 #[cfg(test)]
 mod example;
 pub mod fallback;

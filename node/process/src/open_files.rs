@@ -95,6 +95,12 @@ impl Places {
         })
     }
 
+    /// Listeners that were asked for.
+    #[must_use]
+    pub fn asked(&self) -> u32 {
+        self.asked
+    }
+
     /// What to tell the administrator where the system grants less than the options ask for; of this process, `it`.
     #[must_use]
     pub fn complaint(&self) -> Option<String> {

@@ -6,6 +6,7 @@ mod djs;
 mod error;
 mod files;
 mod mounts;
+mod ops;
 mod people;
 mod replies;
 mod roles;
@@ -17,7 +18,7 @@ pub(crate) use absent::ready;
 pub use absent::{Absent, Presence};
 pub(crate) use error::from_raft;
 
-use autoradio_proto::admin::{admin_server::AdminServer, people_server::PeopleServer};
+use autoradio_proto::admin::{admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer};
 use tokio::sync::watch;
 
 pub use trust::trust_service;
@@ -26,6 +27,12 @@ pub use trust::trust_service;
 #[must_use]
 pub fn service(context: watch::Receiver<Presence>) -> AdminServer<service::AdminService> {
     AdminServer::new(service::AdminService::new(context))
+}
+
+/// Doctor, events, hooks and `apply`, for the node behind `context`; it refuses while there is none.
+#[must_use]
+pub fn ops(context: watch::Receiver<Presence>) -> OpsServer<service::AdminService> {
+    OpsServer::new(service::AdminService::new(context))
 }
 
 /// Users and the audit log, for the node behind `context`; it refuses while there is none.

@@ -2,8 +2,8 @@
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{
-    Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest, RangeRequest,
-    Response as Answer, Revision, TxnRequest,
+    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
+    RangeRequest, Response as Answer, Revision, TxnRequest,
 };
 use bytes::Bytes;
 use tonic::Status;
@@ -11,18 +11,29 @@ use tonic::Status;
 use super::error::{from_raft, no_mount};
 
 /// How often a change is made anew when another one came between.
-const TRIES: usize = 5;
+pub(super) const TRIES: usize = 5;
 
-fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {
+pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { key, range_end: Bytes::new(), result, target }
 }
 
-fn put(name: &MountName, mount: &Mount) -> Op {
+/// Holds where a key was not written after a revision.
+pub(super) fn unchanged_since(key: Bytes, revision: Revision) -> Compare {
+    compare(key, CompareResult::Less, CompareTarget::Mod(revision + 1))
+}
+
+/// The catalog as it is, linearizably.
+pub(super) async fn current(raft: &RaftHandle) -> Result<Catalog, Status> {
+    raft.barrier().await.map_err(|error| from_raft(&error))?;
+    Ok(raft.read(|machine| machine.catalog()))
+}
+
+pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
     Op::Put(PutRequest { key: name.key(), value: mount.to_json(), ..PutRequest::default() })
 }
 
 /// Whether the transaction's comparisons held.
-async fn transact(raft: &RaftHandle, asker: &Asker, txn: TxnRequest) -> Result<bool, Status> {
+pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, txn: TxnRequest) -> Result<bool, Status> {
     let proposed = raft.propose_as(asker, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
     match proposed.response {
         Answer::Txn { succeeded, .. } => Ok(succeeded),

@@ -32,6 +32,7 @@ fn view() -> (ClusterView, MountName, Mount) {
         ..Origin::default()
     };
     let catalog = Catalog {
+        hooks: Default::default(),
         revision: 9,
         mounts: SharedMap::unit(name.clone(), Arc::new(mount.clone())),
         members: SharedMap::from_iter([member(1), member(2), member(3)]),

@@ -37,7 +37,7 @@ impl AdminService {
     }
 
     /// The node, for who may look at the cluster. As this node has it: a minority answers this, too.
-    async fn for_viewer(&self, asker: &Asker) -> Result<Context, Status> {
+    pub(super) async fn for_viewer(&self, asker: &Asker) -> Result<Context, Status> {
         let context = self.context()?;
         context.raft.read_as(asker, roles::permit_view).await.map_err(|refusal| from_refusal(&refusal))?;
         Ok(context)
@@ -52,7 +52,7 @@ impl AdminService {
     }
 
     /// The node, for who may do everything.
-    async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
+    pub(super) async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
         let context = self.context()?;
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
         permitted.map_err(|refusal| from_refusal(&refusal))?;
@@ -71,7 +71,7 @@ fn view_now(context: &Context) -> ClusterView {
     ClusterView { catalog, settings: context.raft.settings(), ..(*context.view.now()).clone() }
 }
 
-fn parse(name: &str) -> Result<MountName, Status> {
+pub(super) fn parse(name: &str) -> Result<MountName, Status> {
     MountName::parse(name).map_err(|reason| Status::invalid_argument(format!("{name:?} is no mount's name: {reason}")))
 }
 

@@ -138,7 +138,7 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
 }
 
 /// A URL as it may be shown.
-fn without_password(url: &str) -> String {
+pub(super) fn without_password(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
     let authority = rest.split('/').next().unwrap_or_default();
     match authority.rsplit_once('@') {
@@ -165,12 +165,12 @@ fn transcode(made: TranscodeSettings) -> Result<Transcode, String> {
 }
 
 /// One of several words, as the store has it.
-fn word(value: &impl Serialize) -> String {
+pub(super) fn word(value: &impl Serialize) -> String {
     let value = serde_json::to_value(value).unwrap_or_default();
     value.as_str().unwrap_or_default().to_owned()
 }
 
-fn of_word<T: DeserializeOwned>(word: &str) -> Result<T, String> {
+pub(super) fn of_word<T: DeserializeOwned>(word: &str) -> Result<T, String> {
     serde_json::from_value(word.into()).map_err(|error| error.to_string())
 }
 

@@ -177,6 +177,9 @@ pub struct Options {
     /// What is kept.
     #[command(flatten)]
     pub keeping: KeepingOptions,
+    /// Whom it tells of its work.
+    #[command(flatten)]
+    pub reporting: super::Reporting,
     /// error, warn, info, debug, trace, or a filter by module.
     #[arg(long, default_value = "info")]
     pub log_level: String,

@@ -7,6 +7,7 @@ mod facts;
 mod files;
 mod keeping;
 mod listed;
+mod reporting;
 mod resolve;
 #[cfg(test)]
 pub(crate) mod sample;
@@ -18,6 +19,7 @@ pub use environment::with_environment;
 pub use facts::Facts;
 pub use files::EnvironmentFiles;
 pub use keeping::Keeping;
+pub use reporting::{Addresses, Reporting, Statsd};
 pub use resolve::{ConfigError, resolve};
 
 use std::{
@@ -93,6 +95,8 @@ pub struct Config {
     pub level: Level,
     /// What is kept, and how much of it.
     pub keeping: Keeping,
+    /// Whom it tells of its work.
+    pub reporting: Reporting,
     /// TLS where etcd's clients and `radioctl --server` connect to.
     pub client_tls: ClientTls,
 }

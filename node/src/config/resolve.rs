@@ -83,6 +83,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         election: autoradio_store::Options::ELECTION,
         level: autoradio_machine::Level::KNOWN,
         keeping: super::keeping::resolve(&options.keeping)?,
+        reporting: options.reporting.clone(),
         client_tls: clients.tls,
     })
 }

@@ -32,6 +32,7 @@ pub(crate) fn config() -> Config {
         election: (Duration::from_secs(1), Duration::from_secs(2)),
         level: autoradio_machine::Level::KNOWN,
         keeping: Default::default(),
+        reporting: Default::default(),
         client_tls: Default::default(),
     }
 }

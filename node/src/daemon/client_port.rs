@@ -26,14 +26,16 @@ use crate::{admin, config::Config, context::Context, status};
 /// Serves clients on these listeners until the node stops.
 pub(super) fn start(context: &Context, listeners: Listeners) {
     let (_, ready) = tokio::sync::watch::channel(Ok(context.clone()));
-    let ours = Routes::new(admin::service(ready.clone())).add_service(admin::people(ready));
+    let ours = Routes::new(admin::service(ready.clone()))
+        .add_service(admin::ops(ready.clone()))
+        .add_service(admin::people(ready));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
     let calls = Arc::new(etcd::Calls::new());
     let plain = Router::new()
         .route("/health", get(health::health))
         .route("/version", get(version))
         .route("/metrics", get(metrics))
-        .with_state(Paged { context: context.clone(), calls: calls.clone(), by_label: status::ByLabel::default() });
+        .with_state(Paged { context: context.clone(), calls: calls.clone(), by_label: status::ByLabel::of(context) });
     let v2 = etcd::v2::router(context.etcd.clone());
     let grpc = grpc.reset_fallback().layer(from_fn_with_state(calls.clone(), etcd::count));
     let gateway = etcd::gateway::router(&grpc.clone().fallback(unknown));
@@ -120,12 +122,12 @@ impl FromRef<Paged> for Context {
 
 /// What the front's `/metrics` has, and etcd's well-known names.
 async fn metrics(State(Paged { context, calls, by_label }): State<Paged>) -> Response {
-    let (view, raft) = (context.view.now(), context.raft.status());
+    let (view, raft) = (context.view.now(), &context.raft);
     let mut etcds = etcd::metrics::registry(&context.etcd);
     calls.register(&mut etcds);
     process_metrics::register(&mut etcds, &context.metrics.life);
     let by_label = by_label.text(view.clone()).await;
-    let text = context.metrics.render(|registry| status::register(registry, &view, Some(&raft)), &by_label, &etcds);
+    let text = context.metrics.render(|registry| status::register(registry, &view, Some(raft)), &by_label, &etcds);
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
 }
 

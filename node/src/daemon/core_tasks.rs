@@ -33,12 +33,13 @@ impl CoreTasks<'_> {
         let fabric = parts::fabric_service(self.context);
         let door = ConnectionLimits::new(self.context.config.places.peers);
         for listener in listeners {
-            let (raft, loads) = (self.context.raft.clone(), self.loads.clone());
-            let own = (Arc::new(listener), raft, loads, fabric.clone(), door.clone());
-            self.lasting.keep("the server of other nodes", own, |(listener, raft, loads, fabric, door), stop| {
+            let (context, loads) = (Arc::new(self.context.clone()), self.loads.clone());
+            let own = (Arc::new(listener), context, loads, fabric.clone(), door.clone());
+            self.lasting.keep("the server of other nodes", own, |(listener, context, loads, fabric, door), stop| {
                 Box::pin(async move {
-                    let (listener, door) = (listener.clone(), door.clone());
-                    let served = server::serve(listener, raft.clone(), loads.clone(), fabric.clone(), door, stop);
+                    let (listener, raft, door) = (listener.clone(), context.raft.clone(), door.clone());
+                    let served =
+                        server::serve(listener, raft, loads.clone(), fabric.clone(), context.clone(), door, stop);
                     if let Err(error) = served.await {
                         tracing::error!(%error, "peers could not be served on one of the addresses");
                     }

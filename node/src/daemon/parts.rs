@@ -15,6 +15,10 @@ use crate::{context::Context, status};
 pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Saved) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };
     let (config, air) = (&context.config, &context.air);
+    if let Some(path) = &config.reporting.access_log {
+        air.reporter.log_to(path).map_err(|error| failed("the access log", &error))?;
+    }
+    status::statsd::start(context);
     let dns = autoradio_dns::Context {
         view: context.view.watch(),
         listen: config.dns_listen.clone(),

@@ -11,7 +11,7 @@ use autoradio_machine::{Machine, Setting, Settings, hex_id};
 use autoradio_policy::settings::differences;
 use autoradio_process::lasting::Lasting;
 use autoradio_proto::admin::{
-    InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest,
+    CatchUp, InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest,
     setup_server::{Setup, SetupServer},
 };
 use autoradio_proto::keep::keep_server::KeepServer;
@@ -118,6 +118,7 @@ impl Daemon {
             let trust = admin::trust_service(daemon.inner.context.subscribe());
             let services =
                 Routes::new(admin).add_service(people).add_service(setup).add_service(trust).add_service(keep);
+            let services = services.add_service(admin::ops(daemon.inner.context.subscribe()));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);
             let limits = Limits::with_places(daemon.inner.config.places.admin);
@@ -371,6 +372,23 @@ fn missing(status: &RaftStatus, context: &Context) -> String {
     }
 }
 
+/// How far a node is that joins or catches up.
+fn catch_up(presence: &Presence) -> Option<CatchUp> {
+    let context = match presence {
+        Ok(context) => context,
+        Err(Absent::Starting) => return Some(CatchUp { waiting_for: "starting".into(), ..CatchUp::default() }),
+        Err(_) => return None,
+    };
+    let (status, view) = (context.raft.status(), context.view.now());
+    let waiting_for = match missing(&status, context) {
+        what if !what.is_empty() => what,
+        _ if context.metrics.life.ready() => return None,
+        _ => "the log has not caught up".into(),
+    };
+    let wanted_index = view.loads.values().map(|heard| heard.load.applied_index).fold(status.last_log_index, u64::max);
+    Some(CatchUp { waiting_for, applied_index: status.applied_index, wanted_index })
+}
+
 fn reply(context: &Context, already: bool, began: Instant) -> SetupReply {
     let voter = context.raft.status().voters.contains(&context.raft.node_id());
     SetupReply {
@@ -414,6 +432,7 @@ impl Setup for SetupService {
         let context = self.daemon.inner.context.value();
         Ok(Response::new(StateReply {
             initialised: context.is_ok(),
+            catch_up: catch_up(&context),
             cluster_id: context.as_ref().map(|context| hex_id(context.raft.cluster_id())).unwrap_or_default(),
             node_id: context.as_ref().map(|context| hex_id(context.raft.node_id())).unwrap_or_default(),
             name: self.daemon.inner.config.name.clone(),

@@ -99,6 +99,7 @@ impl Seat {
             election: autoradio_store::Options::ELECTION,
             level: autoradio_machine::Level::KNOWN,
             keeping: Keeping::default(),
+            reporting: Default::default(),
             client_tls: Default::default(),
         };
         Self { config, running: None }

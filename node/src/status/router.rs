@@ -58,6 +58,21 @@ pub(super) struct Pages {
     pub(super) made: Made,
 }
 
+impl Pages {
+    pub(super) fn of(ctx: &Context) -> Self {
+        let Context { view, metrics, raft, stop, .. } = ctx.clone();
+        Self { view, metrics, raft: Some(raft), stop, made: Made { by_label: ByLabel::of(ctx), ..Made::default() } }
+    }
+
+    /// The text of `/metrics`.
+    pub(super) async fn metrics(&self) -> String {
+        let view = self.view.now();
+        let by_label = self.made.by_label.text(view.clone()).await;
+        let register = |registry: &mut Registry| scrape::register(registry, &view, self.raft.as_ref());
+        self.metrics.render(register, &by_label, &Registry::default())
+    }
+}
+
 /// What is made once for all who ask.
 #[derive(Clone, Default)]
 pub(super) struct Made {
@@ -68,8 +83,7 @@ pub(super) struct Made {
 
 /// The pages of this node.
 pub fn router(ctx: Context) -> Router {
-    let Context { view, metrics, raft, stop, .. } = ctx;
-    routes(Pages { view, metrics, raft: Some(raft), stop, made: Made::default() })
+    routes(Pages::of(&ctx))
 }
 
 pub(super) fn routes(pages: Pages) -> Router {
@@ -124,15 +138,7 @@ async fn status_json(State(pages): State<Pages>) -> Response {
 }
 
 async fn metrics(State(pages): State<Pages>) -> Response {
-    let raft = pages.raft.as_ref().map(RaftHandle::status);
-    let view = pages.view.now();
-    let space = pages.raft.as_ref().map(RaftHandle::space);
-    let by_label = pages.made.by_label.text(view.clone()).await;
-    let register = |registry: &mut Registry| {
-        scrape::register(registry, &view, raft.as_ref());
-        scrape::register_space(registry, space);
-    };
-    let text = pages.metrics.render(register, &by_label, &Registry::default());
+    let text = pages.metrics().await;
     ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text).into_response()
 }
 

@@ -3,74 +3,103 @@
 
 use std::sync::Arc;
 
-use autoradio_policy::{ClusterView, fitness};
-use autoradio_store::{RaftStatus, Role, Space};
+use autoradio_air::onair::OnAir;
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_policy::{
+    ClusterView, fitness,
+    health::{DNS_SERVING, health},
+    logs::Logs,
+};
+use autoradio_store::Role;
 use prometheus_client::{
-    metrics::{family::Family, gauge::Gauge},
+    metrics::{
+        counter::Counter,
+        family::Family,
+        gauge::{ConstGauge, Gauge},
+    },
     registry::Registry,
 };
 
 use super::Shared;
-use crate::metrics::exposition;
+use crate::{context::Context, metrics::exposition};
 
 type ByName = Family<Vec<(&'static str, String)>, Gauge>;
 
 /// Registers the gauges of the whole, of this moment.
-pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option<&RaftStatus>) {
+pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option<&RaftHandle>) {
     let mut gauge = |name: &str, help: &str, value: u64| {
         let gauge = Gauge::<i64>::default();
         gauge.set(number(value));
         registry.register(name, help, gauge);
     };
     if let Some(raft) = raft {
-        gauge("raft_term", "The consensus' term", raft.term);
-        gauge("raft_last_log_index", "The last entry in the log", raft.last_log_index);
-        gauge("raft_applied_index", "The last entry applied", raft.applied_index);
-        gauge("raft_leader", "Whether this node leads", u64::from(raft.role == Role::Leader));
-        gauge("raft_has_leader", "Whether a leader is known", u64::from(raft.leader.is_some()));
+        store(&mut gauge, raft);
     }
+    let own = view.loads.get(&view.me).map(|heard| heard.load.clone()).unwrap_or_default();
+    gauge("icecast_up", "Whether the local Icecast runs", u64::from(own.icecast == "running"));
+    gauge("dns_up", "Whether DNS is answered on all addresses", u64::from(own.dns == DNS_SERVING));
+    let most = view.catalog.members.get(&view.me).map_or(0, |me| me.public.max_clients);
+    gauge("listeners_max", "How many listeners this node takes", most.into());
     gauge("quorum", "Whether a majority is in reach", u64::from(view.quorum));
     gauge("store_revision", "The store's revision", u64::try_from(view.catalog.revision).unwrap_or(0));
 }
 
 /// The gauges of each node and mount, as text. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ByLabel(Shared<Arc<str>>);
+pub(crate) struct ByLabel {
+    text: Shared<Arc<str>>,
+    on_air: OnAir,
+}
 
 impl ByLabel {
+    pub(crate) fn of(context: &Context) -> Self {
+        Self { text: Shared::default(), on_air: context.air.on_air.clone() }
+    }
+
     /// As they were in this view, or less than a second before.
     pub(crate) async fn text(&self, view: Arc<ClusterView>) -> Arc<str> {
+        let on_air = self.on_air.clone();
         let write = move || {
             let text = exposition(|registry| {
                 nodes(registry, &view);
                 mounts(registry, &view);
+                logs(registry, &view, &on_air);
+                judgement(registry, &view);
             });
             Arc::from(text)
         };
-        self.0.get(write).await.unwrap_or_default()
+        self.text.get(write).await.unwrap_or_default()
     }
 }
 
-/// Registers the gauges of the disk below the store.
-pub(super) fn register_space(registry: &mut Registry, space: Option<Space>) {
-    let Some(space) = space else { return };
-    for (name, help, value) in [
-        ("store_disk_available_bytes", "What is left on the disk below the store", space.available_bytes),
-        ("store_disk_needed_bytes", "What must be left for changes to be taken", space.needed_bytes),
-        ("store_disk_full", "Whether changes are refused for want of room", u64::from(space.full)),
-    ] {
-        let gauge = Gauge::<i64>::default();
-        gauge.set(number(value));
-        registry.register(name, help, gauge);
-    }
+/// Of the consensus, the store below it, and the certificates that it runs on.
+fn store(gauge: &mut impl FnMut(&str, &str, u64), raft: &RaftHandle) {
+    let (status, space, size) = (raft.status(), raft.space(), raft.read(|machine| machine.size()));
+    gauge("raft_term", "The consensus' term", status.term);
+    gauge("raft_last_log_index", "The last entry in the log", status.last_log_index);
+    gauge("raft_applied_index", "The last entry applied", status.applied_index);
+    gauge("raft_leader", "Whether this node leads", u64::from(status.role == Role::Leader));
+    gauge("raft_has_leader", "Whether a leader is known", u64::from(status.leader.is_some()));
+    gauge("raft_proposals_pending", "Changes under way", raft.proposals().pending());
+    gauge("store_size_bytes", "The store's size, with its history", size.bytes);
+    gauge("store_disk_available_bytes", "What is left on the disk below the store", space.available_bytes);
+    gauge("store_disk_needed_bytes", "What must be left for changes to be taken", space.needed_bytes);
+    gauge("store_disk_full", "Whether changes are refused for want of room", u64::from(space.full));
+    let expiry_s = raft.peers().keyring().credentials().map_or(0, |own| own.validity().not_after_s);
+    gauge(
+        "peer_certificate_expiry_seconds",
+        "When the certificate for other nodes ends, since 1970; 0: none",
+        expiry_s,
+    );
 }
 
 fn nodes(registry: &mut Registry, view: &ClusterView) {
     let (fit, listeners, sent) = (ByName::default(), ByName::default(), ByName::default());
-    let reached = ByName::default();
+    let (reached, up) = (ByName::default(), ByName::default());
     let unreached = view.told.get(&view.me).map(|told| told.unreached.clone()).unwrap_or_default();
     for member in view.catalog.members.values() {
         let label = vec![("node", member.name.clone())];
+        up.get_or_create(&label).set(i64::from(fitness::is_alive(view, member.id)));
         fit.get_or_create(&label).set(i64::from(fitness::fitness(view, member.id).is_ok()));
         if member.id != view.me {
             reached.get_or_create(&label).set(i64::from(!unreached.contains_key(&member.id)));
@@ -80,6 +109,7 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
             sent.get_or_create(&label).set(number(heard.load.sent_bytes_per_s));
         }
     }
+    registry.register("node_up", "Whether this node hears a node", up);
     registry.register("node_fit", "Whether a node gets new listeners", fit);
     registry.register("node_reached", "Whether this node reaches another's port for nodes", reached);
     registry.register("node_listeners", "Listeners of a node, as this node heard", listeners);
@@ -88,17 +118,57 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
 
 fn mounts(registry: &mut Registry, view: &ClusterView) {
     let (listeners, live, epoch) = (ByName::default(), ByName::default(), ByName::default());
+    let (bitrate, source) = (ByName::default(), ByName::default());
     let here = view.loads.get(&view.me);
     for name in view.catalog.mounts.keys() {
         let label = vec![("mount", name.to_string())];
         let log = here.and_then(|heard| heard.load.mounts.get(name));
         listeners.get_or_create(&label).set(log.map_or(0, |log| i64::from(log.listeners)));
         live.get_or_create(&label).set(i64::from(log.is_some_and(|log| log.live)));
+        bitrate.get_or_create(&label).set(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s)));
+        let has_source = view.catalog.origins.get(name).is_some_and(|claim| !claim.origin.is_fallback());
+        source.get_or_create(&label).set(i64::from(has_source));
         epoch.get_or_create(&label).set(number(log.map_or(0, |log| log.epoch)));
     }
     registry.register("mount_listeners", "Listeners of a mount on this node", listeners);
     registry.register("mount_live", "Whether frames of a mount come in on this node", live);
+    registry.register("mount_bitrate_bits_per_second", "A mount's bit rate, as measured on this node", bitrate);
+    registry.register("mount_source_up", "Whether a mount has a source on any node; a fallback is none", source);
     registry.register("mount_epoch", "Epoch of a mount's newest frame on this node", epoch);
+}
+
+/// Read from the logs themselves: this node's own report may be a second older than the origin's.
+fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
+    let (lag, gaps, reported) = (ByName::default(), Family::<_, Counter>::default(), Logs::of(view));
+    for name in view.catalog.mounts.keys() {
+        let (label, live) = (vec![("mount", name.to_string())], on_air.get(name));
+        let at_origin = view.catalog.origins.get(name).and_then(|claim| reported.on(name, claim.origin.node));
+        let behind = match (at_origin, live.as_ref().and_then(|live| live.newest())) {
+            (Some(there), Some(here)) if there.epoch == here.epoch => there.seq.saturating_sub(here.seq),
+            (Some(there), Some(here)) if there.epoch > here.epoch => there.seq,
+            _ => 0,
+        };
+        lag.get_or_create(&label).set(number(behind));
+        gaps.get_or_create(&label).inc_by(live.map_or(0, |live| live.gaps().into()));
+    }
+    registry.register(
+        "fabric_lag_frames",
+        "Frames that a mount's origin has reported, and this node's copy lacks",
+        lag,
+    );
+    registry.register("mount_gaps", "Times that a mount went on after two seconds without frames, or lost ones", gaps);
+}
+
+/// What `radioctl status` says of the whole. It looks at every mount, and so is written once too.
+fn judgement(registry: &mut Registry, view: &ClusterView) {
+    let health = health(view);
+    let gauge = |count: usize| ConstGauge::new(number(count as u64));
+    registry.register("problems", "Problems that radioctl status names", gauge(health.problems.len()));
+    registry.register(
+        "voters_spare",
+        "Voters that may fail before the majority is lost",
+        gauge(health.survival.can_lose),
+    );
 }
 
 fn number(value: u64) -> i64 {

@@ -17,6 +17,7 @@ mod crowd;
 mod lifecycle;
 mod passwords;
 mod relay;
+mod reporting;
 
 /// A mount that was created, and how to log in there.
 struct Mounted {

@@ -55,6 +55,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         election: (Duration::from_millis(500), Duration::from_millis(1_000)),
         level: autoradio_machine::Level::KNOWN,
         keeping: Keeping::default(),
+        reporting: Default::default(),
         client_tls: ClientTls::default(),
     }
 }

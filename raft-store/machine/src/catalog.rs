@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Event, EventKind, KeyValue, Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding,
+    Event, EventKind, HOOKS_KEY, Hook, KeyValue, Member, Mount, MountName, NodeId, Origin, Revision, Settings,
+    Transcoding,
     mvcc::{Mvcc, Pair},
     schema::{self, Kind},
     span::Span,
@@ -27,6 +28,8 @@ pub struct Catalog {
     /// Revisions at which the mounts were created: a mount that was deleted and made anew is another, and every epoch of
     /// its own is beyond.
     pub created: SharedMap<MountName, u64>,
+    /// The URLs that are told of events.
+    pub hooks: Arc<[Hook]>,
     /// Who makes the transcoding mounts, by mount.
     pub transcoders: SharedMap<MountName, Transcoding>,
     /// What all nodes share, as far as it was decided.
@@ -84,6 +87,9 @@ impl Catalog {
                         Some(value) => settings.insert(setting, value),
                         None => settings.remove(&setting),
                     };
+                }
+                Kind::Setting(None) if event.kv.key == HOOKS_KEY => {
+                    self.hooks = put.and_then(|kv| Hook::list_from_json(&kv.value).ok()).unwrap_or_default().into();
                 }
                 Kind::Job(Some(name)) => {
                     match put.and_then(Transcoding::of) {

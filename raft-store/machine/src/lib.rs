@@ -13,6 +13,7 @@ mod dj;
 mod fallback;
 mod file;
 mod history;
+mod hook;
 mod ids;
 mod job;
 mod kv;
@@ -59,6 +60,7 @@ pub use file::{
     ContentId, FILE_BYTES_MAX, FILE_PIECE_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_piece,
 };
 pub use history::{Foreign, Record};
+pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding};
 pub use kv::{Event, EventKind, KeyValue};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, Level, Mount, Op, PutRequest, Refusal, Setting, TxnRequest,
+    Command, HOOKS_KEY, Hook, Level, Mount, Op, PutRequest, Refusal, Setting, TxnRequest,
     schema::{self, Kind},
 };
 
@@ -58,6 +58,9 @@ impl Command {
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     match schema::kind(key)? {
         Kind::Mount(_) => Mount::written(value).map(drop).map_err(|reason| schema::invalid(key, reason)),
+        Kind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
+            Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
+        }
         Kind::Setting(_) => {
             let checked = Setting::from_key(key).and_then(|setting| setting.parse_value(value));
             checked.map(drop).map_err(|reason| schema::invalid(key, reason))

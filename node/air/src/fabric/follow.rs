@@ -28,7 +28,7 @@ use tonic::{Status, Streaming};
 
 use super::{
     tail::{end_of, furthest},
-    wire::{from_wire, position_from_wire, position_to_wire},
+    wire::{from_wire, position_from_wire, position_to_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
 
@@ -233,6 +233,7 @@ async fn ahead(ctx: &Context, live: &Arc<LiveMount>) -> Option<(NodeId, Position
 /// Takes a batch into the log.
 pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> Result<(), Status> {
     let unusable = |error: LogError| Status::aborted(error.to_string());
+    ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
     let frames: Vec<_> = batch.frames.into_iter().filter_map(from_wire).collect();
     let Some(first) = frames.first() else { return Ok(()) };
     let start = EpochStart {

@@ -7,10 +7,10 @@ use autoradio_machine::MountName;
 use autoradio_media::{Frame, LogError, MountLog, Position};
 use autoradio_proto::peer::{FrameBatch, HeadReply, HeadRequest, SetTitleReply, SetTitleRequest, SubscribeRequest};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
-use super::wire::{position_from_wire, position_to_wire, to_wire};
+use super::wire::{position_from_wire, position_to_wire, sound_bytes, to_wire};
 use crate::{context::Context, onair::LiveMount};
 
 /// Frames sent at once; a subscriber that resumes far back gets several of these.
@@ -55,7 +55,11 @@ impl FabricService for Fabric {
                 () = stop.cancelled() => {}
             }
         });
-        Ok(Box::pin(ReceiverStream::new(receiver)))
+        let sent = self.ctx.metrics.fabric_sent_bytes_total.clone();
+        Ok(Box::pin(ReceiverStream::new(receiver).map(move |batch| {
+            sent.inc_by(batch.as_ref().map_or(0, sound_bytes));
+            batch
+        })))
     }
 
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {

@@ -35,6 +35,11 @@ pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
     })
 }
 
+/// The bytes of the frames in a batch.
+pub(super) fn sound_bytes(batch: &peer::FrameBatch) -> u64 {
+    batch.frames.iter().map(|frame| frame.data.len() as u64).sum()
+}
+
 pub(super) fn position_to_wire(position: Position) -> peer::Position {
     peer::Position { epoch: position.epoch, seq: position.seq }
 }

@@ -28,7 +28,7 @@ use super::{
     date, listener, metadata, pages, playlist, source,
     transport::Transport,
 };
-use crate::{context::Context, origin::Claims};
+use crate::{context::Context, origin::Claims, report::Visit};
 
 /// How long a client may take over its head; encoders on bad lines take a few seconds.
 const HEAD_LIMIT: Duration = Duration::from_secs(15);
@@ -151,11 +151,13 @@ pub(super) struct Request {
     pub(super) head: RequestHead,
     /// What was read beyond the head.
     pub(super) rest: BytesMut,
+    pub(super) visit: Visit,
 }
 
 impl Request {
     /// Writes a whole short answer and ends the connection.
     pub(super) async fn answer(mut self, bytes: &[u8]) -> Result<(), FrontError> {
+        self.visit.answered_with(bytes);
         answer(&mut self.stream, bytes).await
     }
 
@@ -245,11 +247,12 @@ fn dispatch(
     body_offset: usize,
 ) -> Served {
     let route = route(&head);
+    let visit = Visit::begin(&front.context().reporter, from.ip(), &head);
     if route == Route::Http {
-        return Box::pin(async move { pages::serve(&front, stream, whole.freeze()).await });
+        return Box::pin(async move { pages::serve(&front, stream, whole.freeze(), visit).await });
     }
     let rest = whole.split_off(body_offset);
-    let request = Request { stream, from, guest, head, rest };
+    let request = Request { stream, from, guest, head, rest, visit };
     match route {
         Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
         Route::Listen { mount, head_only, passthrough } => {

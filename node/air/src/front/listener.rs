@@ -10,7 +10,7 @@ use autoradio_policy::{
 };
 use autoradio_process::connection_limits::Share;
 use bytes::{Bytes, BytesMut};
-use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
+use prometheus_client::metrics::gauge::Gauge;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -31,6 +31,7 @@ use crate::{
     handover::Role,
     metrics::Metrics,
     onair::{Chunk, Joined, Listening, LiveMount, Way},
+    report::Visit,
 };
 
 /// Audio that a listener gets at once unless the mount says otherwise; measured: players with less than four seconds run
@@ -88,7 +89,8 @@ pub(super) async fn serve(
 }
 
 /// Serves a listener of the process before until it ends. It is at its mount when this returns.
-pub(super) fn resume(front: Front, live: &Arc<LiveMount>, stream: Transport, progress: Progress) -> Served {
+pub(super) fn resume(front: Front, live: &Arc<LiveMount>, stream: Transport, mut progress: Progress) -> Served {
+    progress.visit.resume(&front.context().reporter);
     let (metrics, is_probe) = (&front.context().metrics, progress.player.is_probe);
     let mut listening = if is_probe { live.listen().as_probe() } else { live.listen() };
     listening.set_way(progress.way);
@@ -182,7 +184,8 @@ async fn begin(
         return Ok(None);
     }
     let counted = (!player.is_probe).then(|| Counted::new(&ctx.metrics));
-    let progress = Progress::new(request.from.ip(), player, listening.way(), head, &joined);
+    let visit = request.visit.listens(mount, player.is_probe);
+    let progress = Progress::new(request.from.ip(), player, listening.way(), head, &joined, visit);
     let stream = request.stream;
     Ok(Some(Box::new(Listener { stream, listening, progress, is_transcoder, _counted: counted, _place: place })))
 }
@@ -269,12 +272,23 @@ pub(super) struct Progress {
     /// What is left of the chunk `number`.
     unsent: Bytes,
     number: u64,
+    visit: Visit,
 }
 
 impl Progress {
-    fn new(from: IpAddr, player: Player, way: Way, mut head: Head, joined: &Joined) -> Self {
+    fn new(from: IpAddr, player: Player, way: Way, mut head: Head, joined: &Joined, visit: Visit) -> Self {
         let (unsent, content_type) = (with_titles(&mut head.icy, &joined.burst), joined.burst.content_type.clone());
-        Self { from, player, way, content_type, icy: head.icy, head: head.bytes.into(), unsent, number: joined.number }
+        Self {
+            from,
+            player,
+            way,
+            content_type,
+            icy: head.icy,
+            head: head.bytes.into(),
+            unsent,
+            number: joined.number,
+            visit,
+        }
     }
 }
 
@@ -295,7 +309,11 @@ impl Listener {
         let Self { stream, listening, mut progress, is_transcoder, .. } = *self;
         match stream.into_plain() {
             Ok(_) if is_transcoder => Ok(()),
-            Ok(socket) => Ok(carry_over::park(ctx, (Role::Listener, mount), socket, &progress, Some(listening))?),
+            Ok(socket) => {
+                carry_over::park(ctx, (Role::Listener, mount), socket, &progress, Some(listening))?;
+                progress.visit.handed_over();
+                Ok(())
+            }
             Err(mut stream) => {
                 let drained = timeout(DRAIN_LIMIT, async {
                     write_out(&mut stream, &mut progress.head).await?;
@@ -310,13 +328,13 @@ impl Listener {
     /// May be broken off wherever it waits: `progress` is true then.
     async fn run(&mut self, ctx: &Context, mount: &MountName) -> Ended {
         let (stream, listening, is_transcoder) = (&mut self.stream, &mut self.listening, self.is_transcoder);
-        let (progress, sent) = (&mut self.progress, &ctx.metrics.sent_bytes_total);
-        if let Err(ended) = write(stream, &mut progress.head, sent).await {
+        let progress = &mut self.progress;
+        if let Err(ended) = write(stream, &mut progress.head, &mut progress.visit).await {
             return ended;
         }
         let joined_at = Instant::now();
         loop {
-            if let Err(ended) = write(stream, &mut progress.unsent, sent).await {
+            if let Err(ended) = write(stream, &mut progress.unsent, &mut progress.visit).await {
                 return ended;
             }
             let hold = hold_of(ctx, mount);
@@ -387,11 +405,11 @@ fn with_titles(icy: &mut Option<Box<IcyInserter>>, chunk: &Chunk) -> Bytes {
     joined.freeze()
 }
 
-async fn write(stream: &mut Transport, bytes: &mut Bytes, sent: &Counter) -> Result<(), Ended> {
+async fn write(stream: &mut Transport, bytes: &mut Bytes, visit: &mut Visit) -> Result<(), Ended> {
     let count = bytes.len() as u64;
     match timeout(WRITE_LIMIT, write_out(stream, bytes)).await {
         Ok(Ok(())) => {
-            sent.inc_by(count);
+            visit.sent(count);
             Ok(())
         }
         Ok(Err(_)) => Err(Ended::Gone),

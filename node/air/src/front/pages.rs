@@ -1,9 +1,13 @@
 //! Everything that is neither source, listener, playlist nor title: hyper's, with the bytes read so far put back.
 
-use std::{io::Cursor, time::Duration};
+use std::{convert::Infallible, io::Cursor, sync::Mutex, time::Duration};
 
 use bytes::Bytes;
-use hyper::server::conn::http1;
+use hyper::{
+    body::Body,
+    server::conn::http1,
+    service::{Service, service_fn},
+};
 use hyper_util::{
     rt::{TokioIo, TokioTimer},
     service::TowerToHyperService,
@@ -14,6 +18,7 @@ use tokio::{
 };
 
 use super::{FrontError, connection::Front, transport::Transport};
+use crate::report::Visit;
 
 /// How long a page may take, its reader included.
 const PAGE_LIMIT: Duration = Duration::from_secs(30);
@@ -21,14 +26,21 @@ const PAGE_LIMIT: Duration = Duration::from_secs(30);
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
 
 /// Serves one page.
-pub(super) async fn serve(front: &Front, stream: Transport, read: Bytes) -> Result<(), FrontError> {
+pub(super) async fn serve(front: &Front, stream: Transport, read: Bytes, visit: Visit) -> Result<(), FrontError> {
     let (from, to) = split(stream);
     let io = TokioIo::new(join(Cursor::new(read).chain(from), to));
     let mut builder = http1::Builder::new();
     // The next request on the connection may be for a stream, which is not hyper's.
     // A client that closed only its sending side gets its page too.
     builder.keep_alive(false).half_close(true).timer(TokioTimer::new()).header_read_timeout(HEAD_LIMIT);
-    let connection = builder.serve_connection(io, TowerToHyperService::new(front.pages().clone()));
+    let (pages, visit) = (&TowerToHyperService::new(front.pages().clone()), &Mutex::new(visit));
+    let noted = service_fn(|request| async move {
+        let response = pages.call(request).await?;
+        let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
+        visit.lock().expect("nothing panics while it holds the visit").answered(status, bytes);
+        Ok::<_, Infallible>(response)
+    });
+    let connection = builder.serve_connection(io, noted);
     match timeout(PAGE_LIMIT, connection).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => Err(FrontError::Io(std::io::Error::other(error))),

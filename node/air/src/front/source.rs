@@ -55,7 +55,7 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
             return request.refuse(&refuse).await;
         }
     };
-    let Request { mut stream, from, head, rest, .. } = request;
+    let Request { mut stream, from, head, rest, mut visit, .. } = request;
     let answer = if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK };
     let answered = timeout(ANSWER_LIMIT, async {
         stream.write_all(answer).await?;
@@ -69,6 +69,7 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
         }
         return Err(FrontError::Slow { what: "taking the answer" });
     }
+    visit.answered(200, answer.len() as u64);
     ctx.metrics.sources_total.inc();
     let agent = head.user_agent();
     match epoch {

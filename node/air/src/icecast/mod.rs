@@ -10,6 +10,9 @@ mod feeds;
 mod heard;
 mod request;
 mod secrets;
+mod version;
+
+pub use version::icecast_version;
 
 #[cfg(test)]
 mod live_tests;

@@ -112,6 +112,7 @@ pub struct LiveMount {
     /// By which silence is counted.
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
+    gaps: AtomicU32,
     /// How far the log that is copied goes, while it is copied.
     copied_upto: Mutex<Option<Position>>,
 }
@@ -136,6 +137,7 @@ impl LiveMount {
             kept_titles: Mutex::default(),
             clock,
             last_frame: Mutex::default(),
+            gaps: AtomicU32::new(0),
             copied_upto: Mutex::default(),
         }
     }
@@ -234,10 +236,19 @@ impl LiveMount {
             }
         }
         if appended > 0 {
+            if self.silent_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {
+                self.gaps.fetch_add(1, Ordering::Relaxed);
+            }
             *self.last_frame.lock().expect(UNPOISONED) = Some(self.clock.now());
         }
         self.appended.send_modify(|n| *n += 1);
         result
+    }
+
+    /// How often frames came again after it was not live, or after some that were lost.
+    #[must_use]
+    pub fn gaps(&self) -> u32 {
+        self.gaps.load(Ordering::Relaxed)
     }
 
     /// Tells of appends.

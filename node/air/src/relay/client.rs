@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_cluster::tls::provider;
-use autoradio_policy::relay::{AnswerHead, ForeignAnswer, Listed, parse_answer, read_playlist, request};
+use autoradio_policy::relay::{AnswerHead, ForeignAnswer, Listed, parse_answer, post_request, read_playlist, request};
 use bytes::{Bytes, BytesMut};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
@@ -83,7 +83,7 @@ type May = dyn Fn(&str, IpAddr) -> Result<(), String> + Send + Sync;
 
 /// Asks servers. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Client {
+pub(crate) struct Client {
     may: Arc<May>,
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
     /// Lists of pieces that it found at their end.
@@ -92,7 +92,7 @@ pub(super) struct Client {
 
 impl Client {
     /// One that asks `may` before each connection.
-    pub(super) fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
         Self { may: Arc::new(may), tls: Arc::default(), still: StillLists::default() }
     }
 
@@ -100,7 +100,7 @@ impl Client {
     pub(super) async fn get(&self, url: &Url) -> Result<Answer, FetchError> {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
-            let answer = timeout(ANSWER_LIMIT, self.ask(&url)).await;
+            let answer = timeout(ANSWER_LIMIT, self.ask(&url, &request(&url))).await;
             let answer = answer.map_err(|_| FetchError::Slow { what: "the server's answer" })??;
             let elsewhere = answer.head.header("location").filter(|_| (300..400).contains(&answer.head.status));
             match (answer.head.status, elsewhere) {
@@ -112,9 +112,16 @@ impl Client {
         Err(FetchError::Circle)
     }
 
-    async fn ask(&self, url: &Url) -> Result<Answer, FetchError> {
+    /// The status that a POST is answered with. It is not sent on to anywhere else.
+    pub(crate) async fn post_json(&self, url: &Url, body: &str) -> Result<u16, String> {
+        let answer = timeout(ANSWER_LIMIT, self.ask(url, &post_request(url, "application/json", body))).await;
+        let answer = answer.unwrap_or(Err(FetchError::Slow { what: "the server's answer" }));
+        answer.map(|answer| answer.head.status).map_err(|error| error.to_string())
+    }
+
+    async fn ask(&self, url: &Url, request: &str) -> Result<Answer, FetchError> {
         let (mut stream, from) = self.connect(url).await?;
-        stream.write_all(request(url).as_bytes()).await?;
+        stream.write_all(request.as_bytes()).await?;
         stream.flush().await?;
         let mut read = BytesMut::with_capacity(1024);
         let (head, body_offset) = loop {

@@ -17,6 +17,7 @@ mod overtake;
 mod pull;
 mod still;
 
+pub(crate) use self::client::Client;
 use crate::origin::Claims;
 
 /// Sees to the mounts that are fetched from elsewhere, until the node stops.

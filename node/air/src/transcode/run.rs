@@ -34,6 +34,7 @@ pub(super) async fn run(ctx: &Context, job: &Job, stop: &CancellationToken) -> R
     loop {
         let began = Instant::now();
         let Some(why) = run_once(ctx, job, stop).await else { return Ok(()) };
+        ctx.metrics.transcoder_failures_total.inc();
         if began.elapsed() >= STEADY {
             backoff.reset();
             failures = 0;
@@ -64,6 +65,7 @@ async fn run_once(ctx: &Context, job: &Job, stop: &CancellationToken) -> Option<
         Ok(running) => running,
         Err(error) => return Some(format!("it cannot be started: {error}")),
     };
+    ctx.metrics.transcoder_starts_total.inc();
     let mut looks = interval(LOOK_EVERY);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let clock = ctx.on_air.clock();

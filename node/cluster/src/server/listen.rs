@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 
 use super::{
-    FabricService,
+    FabricService, Inspector,
     accept::{Incoming, accept},
     service::PeerService,
 };
@@ -65,12 +65,13 @@ pub fn serve(
     raft: RaftHandle,
     loads: Loads,
     fabric: Arc<dyn FabricService>,
+    inspector: Arc<dyn Inspector>,
     door: ConnectionLimits,
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     Box::pin(async move {
         let check = CheckEnvelope { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
-        let service = PeerService { raft: raft.clone(), loads, fabric, stop: stop.clone() };
+        let service = PeerService { raft: raft.clone(), loads, fabric, inspector, stop: stop.clone() };
         let peer = PeerServer::new(service)
             .max_decoding_message_size(MESSAGE_MAX_BYTES)
             .max_encoding_message_size(MESSAGE_MAX_BYTES);

@@ -3,8 +3,10 @@
 mod accept;
 mod calls;
 mod fabric_service;
+mod inspector;
 mod listen;
 mod service;
 
 pub use fabric_service::{BatchStream, FabricService};
+pub use inspector::{Announcements, Inspector};
 pub use listen::{bind, serve};

@@ -4,16 +4,16 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Command, NodeId};
 use autoradio_proto::peer::{
-    Call, CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest, HeadReply, HeadRequest,
-    KeepAliveReply, KeepAliveRequest, LeaseLeftReply, LeaseLeftRequest, LoadReport, ProposeReply, ProposeRequest,
-    RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
-    peer_server::Peer,
+    AnnouncementsRequest, Call, CertifyReply, CertifyRequest, CertifyServerRequest, ExamineReply, ExamineRequest,
+    HandOverReply, HandOverRequest, HeadReply, HeadRequest, KeepAliveReply, KeepAliveRequest, LeaseLeftReply,
+    LeaseLeftRequest, LoadReport, ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReadIndexReply,
+    ReadIndexRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, Proposed, RpcKind};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{BatchStream, FabricService, calls::Calls};
+use super::{Announcements, BatchStream, FabricService, Inspector, calls::Calls};
 use crate::{
     membership::{certificates, removed_member, report_in::Reports},
     peer::{CallFrom, Loads, stream::Met, wire},
@@ -37,6 +37,7 @@ pub(super) struct PeerService {
     pub(super) raft: RaftHandle,
     pub(super) loads: Loads,
     pub(super) fabric: Arc<dyn FabricService>,
+    pub(super) inspector: Arc<dyn Inspector>,
     pub(super) stop: CancellationToken,
 }
 
@@ -103,6 +104,7 @@ impl Peer for PeerService {
     type CallsStream = Calls;
     type SubscribeStream = BatchStream;
     type ReportStream = Reports;
+    type AnnouncementsStream = Announcements;
 
     async fn calls(&self, request: Request<Streaming<Call>>) -> Result<Response<Calls>, Status> {
         let from = self.let_in(&request)?;
@@ -147,6 +149,16 @@ impl Peer for PeerService {
             self.loads.clone(),
             self.stop.clone(),
         )))
+    }
+
+    async fn examine(&self, request: Request<ExamineRequest>) -> Result<Response<ExamineReply>, Status> {
+        self.let_in(&request)?;
+        Ok(Response::new(self.inspector.examine().await))
+    }
+
+    async fn announcements(&self, request: Request<AnnouncementsRequest>) -> Result<Response<Announcements>, Status> {
+        self.let_in(&request)?;
+        Ok(Response::new(self.inspector.events()))
     }
 
     async fn subscribe(&self, request: Request<SubscribeRequest>) -> Result<Response<BatchStream>, Status> {

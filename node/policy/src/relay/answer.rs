@@ -131,6 +131,20 @@ pub fn request(url: &Url) -> String {
     )
 }
 
+/// A whole POST to a URL.
+#[must_use]
+pub fn post_request(url: &Url, content_type: &str, body: &str) -> String {
+    let (target, host) =
+        (&url[Position::BeforePath..Position::AfterQuery], &url[Position::BeforeHost..Position::AfterPort]);
+    let authorization = authorization(url).map_or_else(String::new, |value| format!("Authorization: {value}\r\n"));
+    format!(
+        "POST {target} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: autoradio/{}\r\nContent-Type: {content_type}\r\n\
+         Content-Length: {}\r\n{authorization}Connection: close\r\n\r\n{body}",
+        env!("CARGO_PKG_VERSION"),
+        body.len()
+    )
+}
+
 /// User and password of the URL, for the header.
 fn authorization(url: &Url) -> Option<String> {
     if url.username().is_empty() && url.password().is_none() {

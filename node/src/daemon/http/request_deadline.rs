@@ -18,8 +18,8 @@ use super::request_limits::UnderWay;
 const OPEN_ENDED: [&str; 6] =
     ["/Watch", "/LeaseKeepAlive", "/ServerReflectionInfo", "/watch", "/keepalive", "/Restore"];
 
-/// Who is answered for as long as he likes, besides: he who observes an election.
-const ANSWERED_ON: [&str; 2] = ["/Observe", "/observe"];
+/// Who is answered for as long as he likes, besides: he who observes an election, or follows events.
+const ANSWERED_ON: [&str; 3] = ["/Observe", "/observe", "/Events"];
 
 /// A request's body, which has to be whole in time, and counts until it is answered.
 pub(super) struct Arriving {

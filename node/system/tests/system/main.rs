@@ -12,6 +12,7 @@ mod icecast;
 mod membership;
 mod moved;
 mod names;
+mod operating;
 mod ports;
 mod programmes;
 mod readme;

@@ -1,0 +1,102 @@
+//! Help: each command's has an example, and only its own options.
+
+use clap::{Command, CommandFactory};
+
+use crate::args::Args;
+
+/// For the commands that have none of their own. A command is shown all that begin with its words.
+const EXAMPLES: &[&str] = &[
+    "status --watch",
+    "doctor",
+    "check --mount /live.mp3",
+    "import /etc/icecast2/icecast.xml --dry-run",
+    "events source-up source-down --mount /live.mp3",
+    "hook add source-down https://example.org/hook",
+    "hook list",
+    "hook delete 42",
+    "create-mount /live.mp3 --fallback silence",
+    "edit-transcoding-mount /low.mp3 --source /live.ogg --codec mp3 --bitrate 96",
+    "list-mounts",
+    "show-mount /live.mp3",
+    "edit-mount /live.mp3 --genre Jazz --clear max-listeners",
+    "delete-mount /old.mp3",
+    "reset-password /live.mp3",
+    "dj list /live.mp3",
+    "dj delete /live.mp3 anna",
+    "source kick /live.mp3",
+    "route explain 203.0.113.9 /live.ogg",
+    "drain host1 --wait 30m",
+    "undrain host1",
+    "node list",
+    "node remove host3",
+    "node leave",
+    "backup > autoradio.snapshot",
+    "restore autoradio.snapshot",
+    "raft recover",
+    "token create --ttl 10m",
+    "token list",
+    "token revoke 5f0c2a9e41b7d368",
+    "cluster show",
+    "cluster set domain radio.example.org",
+    "cluster unset hold",
+    "cluster secure",
+    "user add anna --role operator --prefix /anna/",
+    "user list",
+    "user delete anna",
+    "user reset-password anna",
+    "auth enable",
+    "auth disable",
+    "audit --number 50",
+    "version",
+];
+
+/// The command line, as its help shows it.
+pub(crate) fn command() -> Command {
+    let mut all = Args::command();
+    // Only then do the commands have the global options.
+    all.build();
+    all.mut_subcommands(|command| with_examples(command, ""))
+}
+
+fn with_examples(command: Command, above: &str) -> Command {
+    let words = format!("{above}{} ", command.get_name());
+    let mut help = command.get_after_help().map(|own| format!("{own}\n\n")).unwrap_or_default();
+    if !help.contains("Example") {
+        let examples = EXAMPLES.iter().filter(|example| format!("{example} ").starts_with(&words));
+        help.extend(examples.map(|example| format!("Example: radioctl {example}\n")));
+        help.push('\n');
+    }
+    command
+        .after_help(help + "The options of all commands: radioctl --help")
+        .mut_args(|option| if option.is_global_set() { option.hide(true) } else { option })
+        .mut_subcommands(|below| with_examples(below, &words))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    fn check(above: &mut Command) {
+        for command in above.get_subcommands_mut().filter(|it| it.get_name() != "help" && !it.is_hide_set()) {
+            let help = command.render_long_help().to_string();
+            assert!(help.contains("Example") && !help.contains("--cacert"), "add it to EXAMPLES:\n{help}");
+            check(command);
+        }
+    }
+
+    #[test]
+    fn each_command_has_an_example_and_only_its_own_options() {
+        check(&mut command());
+        assert!(command().render_help().to_string().contains("--cacert"));
+    }
+
+    #[test]
+    fn the_examples_are_understood() {
+        for example in EXAMPLES {
+            let words = example.split(' ').take_while(|word| *word != ">");
+            assert!(Args::try_parse_from(["radioctl"].into_iter().chain(words)).is_ok(), "{example}");
+        }
+    }
+}

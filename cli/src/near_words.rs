@@ -1,0 +1,140 @@
+//! Reads the command line as it is meant: other programs' words for the same thing are understood, or hinted at.
+
+use std::ffi::OsString;
+
+use clap::{
+    Parser,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
+
+use crate::{args::Args, help};
+
+/// Words for the same verb.
+const VERBS: [&[&str]; 5] = [
+    &["list", "ls"],
+    &["create", "add", "new"],
+    &["delete", "remove", "rm", "del", "revoke"],
+    &["show", "get", "info"],
+    &["edit", "set", "update"],
+];
+
+/// Other words for a command, and the verb that is meant where none follows.
+const NOUNS: [(&[&str], &str, &str); 9] = [
+    (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
+    (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
+    (&["users"], "user", "list"),
+    (&["tokens"], "token", "list"),
+    (&["hooks", "webhook", "webhooks"], "hook", "list"),
+    (&["djs"], "dj", "list"),
+    (&["settings", "config"], "cluster", "show"),
+    (&["health", "stats"], "status", ""),
+    (&["top", "watch"], "status", "--watch"),
+];
+
+/// What is done in another way.
+const HINTS: [(&[&str], &str); 5] = [
+    (&["init", "join"], "clusters are made and joined by the daemon: autoradio-node init, autoradio-node join HOST"),
+    (&["start", "stop", "restart"], "the daemon is started and stopped by systemctl, as autoradio-node"),
+    (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
+    (&["kick"], "see radioctl source kick"),
+    (&["snapshot", "export"], "see radioctl backup"),
+];
+
+/// As [`Args::try_parse_from`].
+pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
+    let mut error = match exactly(line) {
+        Err(error) if is_unknown(&error) => error,
+        known => return known,
+    };
+    let word = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string).unwrap_or_default();
+    // The same word may be an option's value before that.
+    let is_it = |at: &usize| line[*at] == *word && Args::try_parse_from(&line[..=*at]).is_err_and(|it| is_unknown(&it));
+    let Some(at) = (1..line.len()).find(is_it) else { return Err(error) };
+    let next = line.get(at + 1).and_then(|next| next.to_str()).filter(|next| !next.starts_with(['-', '/']));
+    for (meant, replaced) in meanings(&word, next) {
+        let mut line = line.to_vec();
+        line.splice(at..at + replaced, meant.split_whitespace().map(OsString::from));
+        match exactly(&line) {
+            Err(error) if is_unknown(&error) => {}
+            known => return known,
+        }
+    }
+    if let Some((_, hint)) = HINTS.iter().find(|(words, _)| words.contains(&word.as_str())) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*hint).into()]));
+    }
+    Err(error)
+}
+
+fn exactly(line: &[OsString]) -> Result<Args, clap::Error> {
+    Args::try_parse_from(line).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::command().try_get_matches_from(line).err().unwrap_or(error)
+        }
+        _ => error,
+    })
+}
+
+fn is_unknown(error: &clap::Error) -> bool {
+    error.kind() == ErrorKind::InvalidSubcommand
+}
+
+/// What an unknown word may stand for, each with how many words that replaces.
+fn meanings(word: &str, next: Option<&str>) -> Vec<(String, usize)> {
+    let mut all: Vec<_> = synonyms(word).into_iter().map(|verb| (verb.to_owned(), 1)).collect();
+    let (noun, verb, replaced) = match NOUNS.iter().find(|(words, ..)| words.contains(&word)) {
+        Some((_, noun, usual)) => (*noun, next.unwrap_or(usual), 1 + usize::from(next.is_some())),
+        None => word.split_once('-').map_or((word, "", 1), |(verb, noun)| (noun, verb, 1)),
+    };
+    for verb in synonyms(verb) {
+        all.extend(
+            [format!("{noun} {verb}"), format!("{verb}-{noun}"), format!("{verb}-{noun}s")].map(|it| (it, replaced)),
+        );
+    }
+    all.retain(|(meant, _)| !meant.starts_with('-'));
+    all
+}
+
+fn synonyms(verb: &str) -> Vec<&str> {
+    VERBS.iter().find(|words| words.contains(&verb)).map_or(vec![verb], |words| words.to_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> Result<String, String> {
+        let line: Vec<_> = ["radioctl"].into_iter().chain(line.split(' ')).map(OsString::from).collect();
+        parse(&line).map(|args| format!("{args:?}")).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn near_words_are_understood() {
+        for (said, meant) in [
+            ("mounts -o json", "list-mounts -o json"),
+            ("--server nodes nodes", "--server nodes node list"),
+            ("members", "node list"),
+            ("member del host1", "node remove host1"),
+            ("mount add /a --title mount", "create-mount /a --title mount"),
+            ("remove-mount /a", "delete-mount /a"),
+            ("hook rm 4", "hook delete 4"),
+            ("djs /a", "dj list /a"),
+            ("top", "status --watch"),
+        ] {
+            assert_eq!(read(said), Ok(read(meant).unwrap()), "{said}");
+        }
+    }
+
+    #[test]
+    fn others_are_hinted_at() {
+        for (said, hint) in [
+            ("join host1", "autoradio-node join"),
+            ("stauts", "'status'"),
+            ("node frobnicate", "'frobnicate'"),
+            ("nodes --help", "Example: radioctl node list"),
+            ("help drain", "Example: radioctl drain"),
+        ] {
+            assert!(read(said).is_err_and(|error| error.contains(hint)), "{:?}", read(said));
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! `check`: a monitoring plugin (<https://www.monitoring-plugins.org/doc/guidelines.html>).
+
+use autoradio_proto::admin::{StatusReply, StatusRequest};
+use serde_json::json;
+
+use crate::{
+    clean,
+    command::{Admin, Outcome, Session},
+    error::{CliError, Effect},
+    exit::Exit,
+    render::is_on_air,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Ok,
+    Warning,
+    Critical,
+    Unknown,
+}
+
+impl State {
+    /// Its word, and that exit code of radioctl's which has Nagios' number for it.
+    fn told(self) -> (&'static str, Exit) {
+        match self {
+            Self::Ok => ("OK", Exit::Ok),
+            Self::Warning => ("WARNING", Exit::Failed),
+            Self::Critical => ("CRITICAL", Exit::Usage),
+            Self::Unknown => ("UNKNOWN", Exit::NotFound),
+        }
+    }
+
+    fn line(self, text: &str, figures: &str) -> String {
+        // A bar begins the figures.
+        format!("AUTORADIO {} - {}{figures}\n", self.told().0, clean::line(text).replace('|', "/"))
+    }
+}
+
+/// The check itself failed, which says nothing of the cluster.
+pub(crate) fn unknown(why: &str) -> Outcome {
+    Outcome { text: State::Unknown.line(why.lines().next().unwrap_or_default(), ""), exit: State::Unknown.told().1 }
+}
+
+impl Session {
+    pub(super) async fn check(&self, mounts: &[String]) -> Result<Outcome, CliError> {
+        let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
+        let (state, text, figures) = match self.ask("check", Effect::Reads, ask).await {
+            Ok(reply) => judge(&reply, mounts),
+            Err(error) if error.exit() == Exit::NotAllowed || matches!(error, CliError::TlsFile { .. }) => {
+                (State::Unknown, error.to_string(), String::new())
+            }
+            Err(error) => (State::Critical, error.to_string(), String::new()),
+        };
+        let (word, exit) = state.told();
+        Ok(Outcome { exit, ..self.done(|| state.line(&text, &figures), || json!({"state": word, "text": text})) })
+    }
+}
+
+/// The state, the reasons for it, and performance data.
+fn judge(reply: &StatusReply, mounts: &[String]) -> (State, String, String) {
+    let of_mount = |name: &String| match reply.mounts.iter().find(|mount| mount.name == *name) {
+        None => Some((State::Critical, format!("There is no mount {name}."))),
+        Some(mount) if !is_on_air(mount) => Some((State::Critical, format!("{name} is not on air."))),
+        Some(mount) if !mount.fallback.is_empty() => Some((State::Warning, format!("{name} plays its fallback."))),
+        Some(_) => None,
+    };
+    let (states, mut reasons): (Vec<_>, Vec<_>) = mounts.iter().filter_map(of_mount).unzip();
+    let of_cluster = match Exit::of_health(&reply.health) {
+        Exit::Ok => State::Ok,
+        Exit::Down => State::Critical,
+        _ => State::Warning,
+    };
+    let up: Vec<_> = reply.nodes.iter().filter(|node| node.state != "silent").collect();
+    let listeners: u64 = up.iter().map(|node| u64::from(node.listeners)).sum();
+    let (up, nodes) = (up.len(), reply.nodes.len());
+    let (on_air, all) = (reply.mounts.iter().filter(|mount| is_on_air(mount)).count(), reply.mounts.len());
+    reasons.extend(reply.problems.iter().cloned());
+    reasons.push(format!("{up} of {nodes} nodes up, {on_air} of {all} mounts on air"));
+    let figures = format!(" | nodes={up};;;0;{nodes} on_air={on_air};;;0;{all} listeners={listeners};;;0");
+    (states.into_iter().fold(of_cluster, State::max), reasons.join(" "), figures)
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_proto::admin::MountInfo;
+
+    use super::*;
+
+    #[test]
+    fn the_gravest_state_counts_by_nagios_numbers() {
+        let code = |health: &str, origin: &str, fallback: &str| {
+            let mount =
+                MountInfo { name: "/a".into(), origin: origin.into(), fallback: fallback.into(), ..Default::default() };
+            let reply = StatusReply { health: health.into(), mounts: vec![mount], ..Default::default() };
+            judge(&reply, &["/a".into()]).0.told().1 as u8
+        };
+        assert_eq!([code("healthy", "n", ""), code("degraded", "n", ""), code("unavailable", "n", "")], [0, 1, 2]);
+        assert_eq!([code("healthy", "n", "silence"), code("degraded", "", "")], [1, 2]);
+        let failed = unknown("a|b\nc");
+        assert_eq!((failed.text.as_str(), failed.exit as u8), ("AUTORADIO UNKNOWN - a/b\n", 3));
+    }
+}

@@ -1,0 +1,60 @@
+//! `events`: a line for each on standard output; what is to be said about them on standard error.
+
+use std::{
+    io::{self, Write},
+    time::Duration,
+};
+
+use autoradio_proto::admin::{EventInfo, EventsRequest};
+use serde_json::Value;
+use tonic::Streaming;
+
+use super::Ops;
+use crate::{
+    args::Output,
+    clean,
+    command::{Outcome, Session},
+    error::{CliError, Effect},
+    exit::Exit,
+    json, render,
+};
+
+/// Between two tries at a node that is away: as often as `status --watch` asks.
+const AGAIN: Duration = Duration::from_secs(2);
+
+impl Session {
+    /// Until it is interrupted, or may look no more. It outlasts a restart of its node.
+    pub(super) async fn events(&self, only: &[String], mount: Option<&str>) -> Result<Outcome, CliError> {
+        let is_wanted = |event: &Value| {
+            (only.is_empty() || only.iter().any(|kind| event["event"] == *kind))
+                && mount.is_none_or(|mount| event["mount"] == mount)
+        };
+        let mut events = self.follow().await?;
+        loop {
+            while let Ok(Some(EventInfo { json, notice })) = events.message().await {
+                match serde_json::from_str(&json) {
+                    Ok(event) if !is_wanted(&event) => {}
+                    Ok(event) if self.output == Output::Json => crate::print(&(json::text(&event, true) + "\n"))?,
+                    Ok(event) => crate::print(&render::event(&event))?,
+                    Err(_) => say(&notice)?,
+                }
+            }
+            say("the connection has ended; events are missed until it is back")?;
+            events = loop {
+                tokio::time::sleep(AGAIN).await;
+                match self.follow().await {
+                    Err(error) if error.exit() != Exit::NotAllowed => {}
+                    followed => break followed?,
+                }
+            };
+        }
+    }
+
+    async fn follow(&self) -> Result<Streaming<EventInfo>, CliError> {
+        self.ask_ops("events", Effect::Reads, async |mut ops: Ops| ops.events(EventsRequest {}).await).await
+    }
+}
+
+fn say(notice: &str) -> Result<(), CliError> {
+    writeln!(io::stderr(), "radioctl: {}", clean::line(notice)).map_err(CliError::Output)
+}

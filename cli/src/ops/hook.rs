@@ -1,0 +1,65 @@
+//! `hook`: URLs that are told of events.
+
+use std::path::Path;
+
+use autoradio_proto::admin::{DeleteHookRequest, HookInfo, ListHooksRequest};
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::{EVENTS, Ops};
+use crate::{
+    clean,
+    command::{Outcome, Session},
+    error::{CliError, Effect},
+    keep, render,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum HookCommand {
+    /// Have each event of a kind posted to a URL, as JSON, by one node
+    Add {
+        /// What it is told of
+        #[arg(value_parser = EVENTS)]
+        event: String,
+        /// Where the POST goes; - to read it from standard input, where it has a secret
+        url: String,
+    },
+    /// List the hooks
+    List,
+    /// Delete a hook
+    Delete {
+        /// Its number, as listed
+        id: u64,
+    },
+}
+
+impl Session {
+    pub(super) async fn hook(&self, command: &HookCommand) -> Result<Outcome, CliError> {
+        let (hook, done) = match command {
+            HookCommand::Add { event, url } => {
+                let url = match url.as_str() {
+                    "-" => String::from_utf8_lossy(&keep::read(Path::new("-"))?).trim().to_owned(),
+                    url => url.to_owned(),
+                };
+                let ask = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
+                (self.ask_ops("hook add", Effect::Changes, ask).await?, "added")
+            }
+            &HookCommand::Delete { id } => {
+                let ask = async |mut ops: Ops| ops.delete_hook(DeleteHookRequest { id }).await;
+                (self.ask_ops("hook delete", Effect::Changes, ask).await?, "deleted")
+            }
+            HookCommand::List => {
+                let ask = async |mut ops: Ops| ops.list_hooks(ListHooksRequest {}).await;
+                let hooks = self.ask_ops("hook list", Effect::Reads, ask).await?.hooks;
+                let all = || json!({"hooks": hooks.iter().map(object).collect::<Vec<_>>()});
+                return Ok(self.done(|| render::hooks(&hooks, self.look), all));
+            }
+        };
+        let said = || clean::line(&format!("Hook {} is {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
+        Ok(self.done(said, || json!({"hook": object(&hook)})))
+    }
+}
+
+fn object(hook: &HookInfo) -> Value {
+    json!({"id": hook.id, "event": hook.event, "url": hook.url})
+}

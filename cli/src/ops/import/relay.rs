@@ -1,0 +1,52 @@
+//! `<relay>`: with its server in itself (2.4), or in `<upstream>`s (2.5).
+
+use toml::Table;
+use url::{Host, Url};
+
+use super::xml::{Element, children, is_default, is_true, text};
+
+/// The mount that it feeds.
+pub(super) fn local_mount(relay: Element<'_>) -> Option<&str> {
+    let of_mount = || text(relay.parent_element()?, "mount-name");
+    let remote = || std::iter::once(relay).chain(children(relay, "upstream")).find_map(|it| text(it, "mount"));
+    text(relay, "local-mount").or_else(of_mount).or_else(remote)
+}
+
+/// Its settings, by their names in `mounts.toml`.
+pub(super) fn settings(root: Element<'_>, relay: Element<'_>) -> Result<Table, String> {
+    let (defaults, mut upstreams): (Vec<_>, Vec<_>) = children(relay, "upstream").partition(is_default);
+    if upstreams.is_empty() {
+        upstreams.push(relay);
+    }
+    let urls = upstreams.into_iter().map(|upstream| url(&[&[upstream], &defaults[..], &[relay]].concat()));
+    let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or("its relay's server and port make no URL")?;
+    let on_demand = text(relay, "on-demand").or(text(root, "relays-on-demand")).is_some_and(is_true);
+    Ok(Table::from_iter([
+        ("relay".into(), urls.iter().map(Url::as_str).collect::<Vec<_>>().into()),
+        ("relay-on-demand".into(), on_demand.into()),
+        ("allow-private".into(), urls.iter().any(is_private).into()),
+    ]))
+}
+
+/// Of the first of these elements that says something, part by part.
+fn url(elements: &[Element<'_>]) -> Option<Url> {
+    let part = |name| elements.iter().find_map(|element| text(*element, name));
+    let (server, port) = (part("server").unwrap_or("127.0.0.1"), part("port").unwrap_or("8000"));
+    let server = if server.contains(':') { format!("[{server}]") } else { server.to_owned() };
+    let of_parts = format!("http://{server}:{port}/{}", part("mount").unwrap_or_default().trim_start_matches('/'));
+    let mut url = Url::parse(part("uri").unwrap_or(&of_parts)).ok()?;
+    if let (Some(user), Some(password)) = (part("username"), part("password")) {
+        url.set_username(&user.replace('%', "%25")).ok()?;
+        url.set_password(Some(&password.replace('%', "%25"))).ok()?;
+    }
+    Some(url)
+}
+
+fn is_private(url: &Url) -> bool {
+    match url.host() {
+        Some(Host::Ipv4(ip)) => ip.is_private() || ip.is_loopback(),
+        Some(Host::Ipv6(ip)) => ip.is_unique_local() || ip.is_loopback(),
+        Some(Host::Domain(name)) => !name.contains('.'),
+        None => false,
+    }
+}

@@ -1,0 +1,64 @@
+//! Configurations in the forms of both versions.
+
+use autoradio_proto::admin::MountSettings;
+
+use super::*;
+
+fn imported(inner: &str, more: &[&str]) -> (Vec<String>, Vec<MountSettings>, String) {
+    let more: Vec<_> = more.iter().map(ToString::to_string).collect();
+    let Imported { mounts, notes } = read(format!("<icecast>{inner}</icecast>").as_bytes(), &more, &[]).unwrap();
+    let logins = mounts.iter().map(|it| format!("{} {}:{}", it.name, it.username, it.password)).collect();
+    (logins, mounts.into_iter().filter_map(|it| it.settings).collect(), notes.join("\n"))
+}
+
+#[test]
+fn version_2_4() {
+    let file = r#"<authentication><source-password>shared</source-password></authentication>
+        <mount type="default"><genre>Jazz</genre><public>1</public></mount>
+        <mount><mount-name>/live</mount-name><username>anna</username><password>a&amp;b</password><public>-1</public>
+          <max-listeners>-1</max-listeners><fallback-mount>/loop</fallback-mount><intro>/i.ogg</intro></mount>
+        <!-- <mount><mount-name>/no</mount-name></mount> -->
+        <relay><server>10.0.0.1</server><port>8001</port><mount>/x</mount><local-mount>/loop</local-mount>
+          <username>u</username><password>p@%41</password><on-demand>1</on-demand></relay>"#;
+    let (logins, settings, notes) = imported(file, &["/more"]);
+    assert_eq!(logins, ["/live anna:a&b", "/loop source:shared", "/more source:shared"]);
+    let (live, relay) = (&settings[0], settings[1].relay.clone().unwrap());
+    assert_eq!((live.genre.as_deref(), live.public, live.max_listeners), (Some("Jazz"), Some(false), None));
+    assert_eq!((live.fallback.join(","), settings[2].public), ("/loop".into(), Some(true)));
+    assert_eq!(relay.urls, ["http://u:p%40%2541@10.0.0.1:8001/x"]);
+    assert!(relay.allow_private && !relay.on_demand);
+    assert!(notes.contains("/live: <intro> is not") && notes.contains("/loop: it is fetched all"), "{notes}");
+}
+
+#[test]
+fn version_2_5() {
+    let file = r#"<authentication><source-password>hackme</source-password></authentication>
+        <mount type="normal"><mount-name>/live</mount-name><public>true</public><authentication>
+          <role type="static" allow-method="source,put"><option name="username" value="dj"/>
+            <option name="password" value="secret"/></role>
+          <role type="anonymous" match-method="source,put" deny-all="*"/></authentication></mount>
+        <mount><mount-name>/relay</mount-name><relay><on-demand>true</on-demand>
+          <upstream type="normal"><uri>http://a.test/1</uri></upstream>
+          <upstream type="normal"><server>b.test</server></upstream>
+          <upstream type="default"><port>81</port><mount>/2</mount></upstream></relay></mount>"#;
+    let (logins, settings, notes) = imported(file, &[]);
+    assert_eq!(logins, ["/live dj:secret", "/relay source:"]);
+    let relay = settings[1].relay.clone().unwrap();
+    assert_eq!(relay.urls, ["http://a.test/1", "http://b.test:81/2"]);
+    assert!(relay.on_demand && !relay.allow_private && notes.contains("is replaced"), "{notes}");
+}
+
+#[test]
+fn what_was_closed_to_listeners_is_not_opened() {
+    for guard in [
+        r#"<authentication type="htpasswd"/>"#,
+        r#"<authentication type="url"><option name="listener_add" value="http://a.test"/></authentication>"#,
+        r#"<authentication><role type="anonymous" deny-all="*"/></authentication>"#,
+    ] {
+        let file = format!(r#"<mount type="default"><mount-name>/paid/*.mp3</mount-name>{guard}</mount>"#);
+        let (logins, _, notes) = imported(&file, &["/free.mp3", "/paid/a.mp3"]);
+        assert_eq!(logins, ["/free.mp3 :"]);
+        assert!(notes.contains("/paid/a.mp3 is left out"), "{notes}");
+    }
+    assert!(read(b"<html/>", &[], &[]).is_err() && read(b"<icecast>", &[], &[]).is_err());
+}

@@ -1,0 +1,27 @@
+//! Elements of `icecast.xml`, read as Icecast reads them.
+
+/// An element.
+pub(super) type Element<'a> = roxmltree::Node<'a, 'a>;
+
+pub(super) fn children<'a>(parent: Element<'a>, name: &'a str) -> impl Iterator<Item = Element<'a>> {
+    parent.children().filter(move |child| child.has_tag_name(name))
+}
+
+/// The text of the last child of this name, unless it is empty.
+pub(super) fn text<'a>(parent: Element<'a>, name: &'a str) -> Option<&'a str> {
+    children(parent, name).last()?.text().map(str::trim).filter(|text| !text.is_empty())
+}
+
+/// 2.4 has numbers, of which -1 leaves it to the source; 2.5 has words too.
+pub(super) fn is_true(text: &str) -> bool {
+    ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word)) || text.parse().is_ok_and(|n: i64| n > 0)
+}
+
+/// The value of `<option name="…" value="…"/>`.
+pub(super) fn option<'a>(parent: Element<'a>, name: &str) -> Option<&'a str> {
+    children(parent, "option").find(|option| option.attribute("name") == Some(name))?.attribute("value")
+}
+
+pub(super) fn is_default(element: &Element<'_>) -> bool {
+    element.attribute("type") == Some("default")
+}

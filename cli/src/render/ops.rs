@@ -1,0 +1,83 @@
+//! Findings, differences, hooks and events.
+
+use autoradio_proto::admin::{ApplyMountsReply, FindingInfo, HookInfo};
+use serde_json::Value;
+
+use super::{
+    Colour, Look,
+    table::{Column, table},
+    units::plural,
+};
+use crate::clean;
+
+/// The columns before a finding's text.
+const INDENT: usize = 23;
+
+/// A line for each, with its cure below it.
+pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
+    let mut out = String::new();
+    for FindingInfo { topic, severity, text, cure } in findings {
+        let word = match severity.as_str() {
+            "ok" => look.paint(Colour::Good, "ok     "),
+            "problem" => look.paint(Colour::Bad, "PROBLEM"),
+            _ => look.paint(Colour::Poor, "note   "),
+        };
+        out += &format!("{word}  {:12}  {}\n", clean::line(topic), look.wrap(&clean::line(text), INDENT));
+        for (n, line) in cure.lines().map(clean::line).enumerate() {
+            // Further lines are to be copied as they are.
+            let line = if n == 0 { format!("→ {}", look.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
+            out += &format!("{:INDENT$}{line}\n", "");
+        }
+    }
+    format!("{out}\n{}.\n", plural(findings.iter().filter(|it| it.severity == "problem").count(), "problem"))
+}
+
+/// What was changed, or would be.
+pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, look: Look) -> String {
+    let line = |colour, text: String| look.paint(colour, &clean::line(&text)) + "\n";
+    let mut out = String::new();
+    for change in &reply.changes {
+        out += &line(Colour::Strong, format!("{} {}", change.action, change.name));
+        for setting in &change.settings {
+            let sides = [(Colour::Bad, '-', &setting.old), (Colour::Good, '+', &setting.new)];
+            for (colour, sign, value) in sides.into_iter().filter(|(.., value)| !value.is_empty()) {
+                out += &line(colour, format!("  {sign} {} = {value}", setting.name));
+            }
+        }
+        if !change.password.is_empty() {
+            out += &line(Colour::Good, format!("  + password = {} (shown this once)", change.password));
+        }
+    }
+    out.extend(notes.iter().map(|note| format!("! {}\n", look.wrap(&clean::line(note), 2))));
+    let [new, changed, gone] =
+        ["create", "change", "delete"].map(|action| reply.changes.iter().filter(|it| it.action == action).count());
+    let same = reply.unchanged;
+    out += &match dry_run {
+        true => {
+            format!("{new} to create, {changed} to change, {gone} to delete, {same} unchanged. Nothing was done.\n")
+        }
+        false => format!("{new} created, {changed} changed, {gone} deleted, {same} unchanged.\n"),
+    };
+    if !reply.failure.is_empty() {
+        out += &line(Colour::Bad, format!("The rest failed: {}", reply.failure));
+    }
+    out
+}
+
+pub(crate) fn hooks(hooks: &[HookInfo], look: Look) -> String {
+    if hooks.is_empty() {
+        return "No hooks. Add one: radioctl hook add source-down https://example.org/hook\n".into();
+    }
+    let rows = hooks.iter().map(|hook| vec![hook.id.to_string(), hook.event.clone(), hook.url.clone()]).collect();
+    table(look, &[("ID", Column::Number), ("EVENT", Column::Text), ("URL", Column::Cut)], rows)
+}
+
+/// Time, kind and node, and then whatever else it has.
+pub(crate) fn event(event: &Value) -> String {
+    const FIRST: [&str; 4] = ["time", "event", "node", "mount"];
+    let [time, kind, node, mount] = FIRST.map(|name| event[name].as_str().unwrap_or("-"));
+    let others =
+        event.as_object().into_iter().flatten().filter(|(name, _)| !FIRST.contains(&name.as_str()) && *name != "id");
+    let others: String = others.map(|(name, value)| format!(" {name}={value}")).collect();
+    clean::line(&format!("{time}  {kind:12}  {node}  {mount} {others}")) + "\n"
+}

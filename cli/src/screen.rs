@@ -1,0 +1,28 @@
+//! One screen of `status --watch`. Pure.
+
+/// What draws a text over the last one, without flicker, on a terminal of so many rows. What does not fit is left out at the end:
+/// health and problems come first.
+pub(crate) fn redraw(text: &str, rows: usize) -> String {
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    // The cursor takes the last row.
+    if lines.len() >= rows {
+        let hidden = lines.split_off(rows.saturating_sub(2)).len();
+        lines.push(format!("… and {hidden} more lines: radioctl status shows all"));
+    }
+    let lines: String = lines.iter().map(|line| format!("\u{1b}[K{line}\n")).collect();
+    // To the top left corner; long lines are not wrapped meanwhile; all below is erased.
+    format!("\u{1b}[H\u{1b}[?7l{lines}\u{1b}[?7h\u{1b}[J")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_never_scrolls() {
+        for (lines, end) in [(23, "x\n"), (24, "2 more"), (1_000, "978 more")] {
+            let drawn = redraw(&"x\n".repeat(lines), 24);
+            assert!(drawn.matches('\n').count() == 23 && drawn.contains(end), "{drawn:?}");
+        }
+    }
+}

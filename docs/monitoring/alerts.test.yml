@@ -1,0 +1,55 @@
+# A node with which all is well for twenty minutes, and then nothing: no alert at first, then every one.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="autoradio", instance="host1"}'
+        values: 1x20 0x20
+      - series: 'autoradio_quorum{job="autoradio", instance="host1"}'
+        values: 1x20 0x20
+      - series: 'autoradio_problems{job="autoradio", instance="host1"}'
+        values: 0x20 1x20
+      - series: 'autoradio_raft_leaders_seen_total{job="autoradio", instance="host1"}'
+        values: 1x20 2+1x20
+      - series: 'autoradio_mount_source_up{job="autoradio", instance="host1", mount="/live.ogg"}'
+        values: 1x20 0x20
+      - series: 'autoradio_mount_listeners{job="autoradio", instance="host1", mount="/live.ogg"}'
+        values: 5x41
+      - series: 'autoradio_mount_gaps_total{job="autoradio", instance="host1", mount="/live.ogg"}'
+        values: 0x20 1+1x20
+      - series: 'autoradio_fabric_lag_frames{job="autoradio", instance="host1", mount="/live.ogg"}'
+        values: 0x20 90x20
+      - series: 'autoradio_listeners{job="autoradio", instance="host1"}'
+        values: 5x20 900x20
+      - series: 'autoradio_listeners_max{job="autoradio", instance="host1"}'
+        values: 1000x41
+      - series: 'autoradio_store_disk_available_bytes{job="autoradio", instance="host1"}'
+        values: 9e9x20 2e8x20
+      - series: 'autoradio_store_disk_needed_bytes{job="autoradio", instance="host1"}'
+        values: 1e8x41
+      - series: 'autoradio_peer_certificate_expiry_seconds{job="autoradio", instance="host1"}'
+        values: 0x20 86400x20
+      - series: 'autoradio_icecast_starts_total{job="autoradio", instance="host1"}'
+        values: 1x20 2+1x20
+      - series: 'autoradio_hooks_failed_total{job="autoradio", instance="host1"}'
+        values: 0x20 1+1x20
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 19m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="AutoradioNodeDown"}', value: 1}
+          - {labels: '{alertname="AutoradioAllNodesDown"}', value: 1}
+          - {labels: '{alertname="AutoradioNoMajority"}', value: 1}
+          - {labels: '{alertname="AutoradioDegraded"}', value: 1}
+          - {labels: '{alertname="AutoradioLeaderFlaps"}', value: 1}
+          - {labels: '{alertname="AutoradioSourceLost"}', value: 1}
+          - {labels: '{alertname="AutoradioGaps"}', value: 1}
+          - {labels: '{alertname="AutoradioCopyLags"}', value: 1}
+          - {labels: '{alertname="AutoradioNodeNearlyFull"}', value: 1}
+          - {labels: '{alertname="AutoradioDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="AutoradioCertificateExpires"}', value: 1}
+          - {labels: '{alertname="AutoradioChildRestarts"}', value: 1}
+          - {labels: '{alertname="AutoradioHooksFail"}', value: 1}

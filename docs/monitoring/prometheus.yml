@@ -1,0 +1,8 @@
+# What Prometheus needs for one cluster. Name each node, not the domain: that stands for any of them.
+rule_files:
+  - alerts.yml
+scrape_configs:
+  - job_name: autoradio
+    scrape_interval: 15s
+    static_configs:
+      - targets: [host1.radio.example.org, host2.radio.example.org, host3.radio.example.org]

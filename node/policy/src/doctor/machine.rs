@@ -1,0 +1,120 @@
+//! Each node's machine: clock, open files, programs, certificates, disk.
+
+use std::collections::BTreeMap;
+
+use autoradio_machine::NodeId;
+
+use super::{Certificate, Examination, Examined, Finding};
+use crate::{ClusterView, label::node_label};
+
+/// Clocks that NTP keeps are within milliseconds of each other: one that is this far off is not kept.
+const CLOCK_OFF_MAX_MS: u64 = 2_000;
+/// Room beyond what the store needs: for a week's snapshots and logs.
+const DISK_SPARE_BYTES: u64 = 512 << 20;
+/// A certificate is told of in the last fifth of its life, by when it should have been renewed, and at most a month ahead.
+const EXPIRY_NOTICE_S: i64 = 30 * DAY_S;
+const DAY_S: i64 = 86_400;
+/// The oldest versions that are tested: Debian 12's.
+const ICECAST_MIN: [u32; 3] = [2, 4, 4];
+const LIQUIDSOAP_MIN: [u32; 3] = [2, 1, 0];
+
+pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> Vec<Finding> {
+    let answered = || nodes.iter().filter_map(|(id, it)| Some((*id, it.asked_ms, it.answer.as_ref().ok()?)));
+    let mut offsets: Vec<i64> = answered().map(|(_, asked_ms, found)| offset_ms(asked_ms, found).0).collect();
+    offsets.sort_unstable();
+    let median_ms = offsets.get(offsets.len() / 2).copied().unwrap_or(0);
+    let mut all = Vec::new();
+    for (id, asked_ms, found) in answered() {
+        let mut findings = vec![files(found), disk(found), icecast(found), liquidsoap(view, id)];
+        let (offset_ms, error_ms) = offset_ms(asked_ms, found);
+        findings.extend((offsets.len() > 1).then(|| clock(offset_ms.saturating_sub(median_ms), error_ms)));
+        let now_s = asked_ms.1.cast_signed().saturating_add(median_ms) / 1_000;
+        findings.extend(found.certificates.iter().map(|it| certificate(it, now_s)));
+        if view.catalog.members.get(&id).is_some_and(|it| it.peer_urls.iter().any(|url| url.starts_with("http://"))) {
+            findings.push(Finding::note("certificates", "no TLS between nodes", "radioctl cluster secure"));
+        }
+        all.extend(findings.into_iter().map(|finding| (node_label(view, id), finding)));
+    }
+    all.sort_by(|(a, one), (b, other)| (one.topic, &one.text, a).cmp(&(other.topic, &other.text, b)));
+    // What is the same on several nodes is said once.
+    let together = |same: &[(String, Finding)]| {
+        let names: Vec<&str> = same.iter().map(|(name, _)| name.as_str()).collect();
+        let (_, finding) = same.first()?;
+        Some(Finding { text: format!("{}: {}.", names.join(", "), finding.text), ..finding.clone() })
+    };
+    all.chunk_by(|(_, one), (_, other)| one == other).filter_map(together).collect()
+}
+
+/// How far a clock is ahead of this node's, and by how much that may be wrong, as NTP has it (RFC 5905 §8).
+fn offset_ms((sent, received): (u64, u64), found: &Examination) -> (i64, u64) {
+    let there = found.clock_ms.0.wrapping_sub(sent).cast_signed();
+    let back = found.clock_ms.1.wrapping_sub(received).cast_signed();
+    (there.midpoint(back), there.abs_diff(back) / 2)
+}
+
+fn clock(off_ms: i64, error_ms: u64) -> Finding {
+    if off_ms.unsigned_abs() <= CLOCK_OFF_MAX_MS + error_ms {
+        return Finding::ok("clock", "in step with the others");
+    }
+    let way = if off_ms > 0 { "ahead of" } else { "behind" };
+    let text = format!("{} s {way} the others", (off_ms.unsigned_abs() + 500) / 1_000);
+    Finding::problem("clock", text, "Let it be kept right: timedatectl set-ntp true.")
+}
+
+fn files(found: &Examination) -> Finding {
+    let Examination { open_files: open, open_files_max: most, open_files_wanted: wanted, .. } = *found;
+    let cure = |limit: u64| format!("Set LimitNOFILE={limit} (systemctl edit autoradio-node), or lower --max-clients.");
+    if most < wanted {
+        Finding::problem("files", format!("may open {most} files, and needs {wanted}"), cure(wanted))
+    } else if open > most / 10 * 9 {
+        Finding::problem("files", format!("has {open} of {most} files open"), cure(most.saturating_mul(2)))
+    } else {
+        Finding::ok("files", format!("may open {most} files, and needs {wanted}"))
+    }
+}
+
+fn disk(found: &Examination) -> Finding {
+    let (free, needed) = (found.disk_available_bytes, found.disk_needed_bytes);
+    if free >= needed.saturating_add(DISK_SPARE_BYTES) {
+        return Finding::ok("disk", format!("{} MiB free", free >> 20));
+    }
+    let text = format!("{} MiB free; below {} MiB changes are refused", free >> 20, needed >> 20);
+    Finding::problem("disk", text, "Make room below its --data-dir, or keep fewer --nightly-snapshots.")
+}
+
+fn icecast(found: &Examination) -> Finding {
+    match &found.icecast {
+        None => Finding::note("icecast", "none, or turned off", "For port 8000 only: apt install icecast2."),
+        Some(Ok(said)) => version("icecast", said, ICECAST_MIN),
+        Some(Err(why)) => Finding::problem("icecast", why, "apt reinstall icecast2, or correct --icecast."),
+    }
+}
+
+fn liquidsoap(view: &ClusterView, node: NodeId) -> Finding {
+    match view.loads.get(&node).map_or("", |heard| &heard.load.transcoder.program) {
+        "" => Finding::note("liquidsoap", "none, or turned off", "For transcoding only: apt install liquidsoap."),
+        said => version("liquidsoap", said, LIQUIDSOAP_MIN),
+    }
+}
+
+/// Judges `Icecast 2.4.4`.
+fn version(topic: &'static str, said: &str, least: [u32; 3]) -> Finding {
+    let mut numbers = said.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+    if least.map(|_| numbers.next().unwrap_or(0)) >= least {
+        return Finding::ok(topic, said);
+    }
+    let cure = format!("Upgrade it to {} or later.", least.map(|number| number.to_string()).join("."));
+    Finding::problem(topic, format!("{said} is older than what is tested"), cure)
+}
+
+fn certificate(Certificate { name, valid_s, renewal }: &Certificate, now_s: i64) -> Finding {
+    let problem = |what: &str| Finding::problem("certificates", format!("{name} {what}"), renewal);
+    let Some((from_s, until_s)) = *valid_s else { return problem("cannot be read") };
+    let notice_s = EXPIRY_NOTICE_S.min(until_s.saturating_sub(from_s) / 5);
+    match until_s.saturating_sub(now_s) {
+        ..0 => problem("has expired"),
+        _ if now_s < from_s => problem("is not valid yet"),
+        left_s if left_s < notice_s => problem(&format!("expires in {} days", left_s / DAY_S)),
+        left_s => Finding::ok("certificates", format!("{name} is valid for {} days", left_s / DAY_S)),
+    }
+}

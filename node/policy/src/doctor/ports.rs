@@ -1,0 +1,97 @@
+//! Public ports, as the other nodes find them. That for other nodes is watched all the time ([`crate::reach`]).
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use autoradio_machine::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::{Examined, Finding};
+use crate::{
+    ClusterView,
+    fitness::is_alive,
+    health::DNS_SERVING,
+    label::{node_label, node_labels},
+};
+
+const TOPIC: &str = "ports";
+/// Where resolvers ask, whatever a node listens on.
+const DNS_PORT: u16 = 53;
+/// Each node tries so many others, those after it by id: fifty that all try all would be ten thousand connections.
+const NEIGHBOURS: usize = 4;
+
+/// What a port is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Service {
+    /// Sources and listeners.
+    Front,
+    /// The local Icecast.
+    Icecast,
+    /// DNS over UDP.
+    DnsUdp,
+    /// DNS over TCP.
+    DnsTcp,
+}
+
+/// A port to be tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Probe {
+    /// Whose.
+    pub node: NodeId,
+    /// What for.
+    pub service: Service,
+    /// Where.
+    pub address: SocketAddr,
+}
+
+/// The ports that this node is to try: those that its neighbours serve, in the address families that it has itself.
+#[must_use]
+pub fn probes(view: &ClusterView) -> Vec<Probe> {
+    let members = &view.catalog.members;
+    let own = members.get(&view.me).map(|me| me.public.ips.clone()).unwrap_or_default();
+    let ring = members.values().filter(|it| it.id > view.me).chain(members.values().filter(|it| it.id < view.me));
+    let mut probes = Vec::new();
+    for member in ring.filter(|member| is_alive(view, member.id)).take(NEIGHBOURS) {
+        let Some(heard) = view.loads.get(&member.id) else { continue };
+        let mut ports = vec![(Service::Front, member.public.http_port)];
+        if heard.load.icecast == "running" {
+            ports.push((Service::Icecast, member.public.icecast_port));
+        }
+        if heard.load.dns == DNS_SERVING {
+            ports.extend([(Service::DnsUdp, DNS_PORT), (Service::DnsTcp, DNS_PORT)]);
+        }
+        for ip in member.public.ips.iter().filter(|ip| own.iter().any(|own| own.is_ipv4() == ip.is_ipv4())) {
+            let probe = |&(service, port): &_| Probe { node: member.id, service, address: SocketAddr::new(*ip, port) };
+            probes.extend(ports.iter().filter(|(_, port)| *port != 0).map(probe));
+        }
+    }
+    probes
+}
+
+pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> Vec<Finding> {
+    let mut failures: BTreeMap<Probe, Vec<(NodeId, &String)>> = BTreeMap::new();
+    for (from, examined) in nodes {
+        for (probe, failure) in examined.answer.iter().flat_map(|answer| &answer.ports) {
+            failures.entry(*probe).or_default().extend(failure.iter().map(|why| (*from, why)));
+        }
+    }
+    let mut findings: Vec<_> = failures.iter().filter_map(|(probe, failed)| closed(view, probe, failed)).collect();
+    if failures.is_empty() {
+        let cure = "Try from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
+        findings.push(Finding::note(TOPIC, "There is no other node to try the ports from.", cure));
+    } else if findings.is_empty() {
+        findings.push(Finding::ok(TOPIC, format!("All {} public ports are reached by other nodes.", failures.len())));
+    }
+    findings
+}
+
+fn closed(view: &ClusterView, probe: &Probe, failed: &[(NodeId, &String)]) -> Option<Finding> {
+    let (_, why) = failed.first()?;
+    let from = node_labels(view, &failed.iter().map(|(from, _)| *from).collect::<Vec<_>>());
+    let (who, ip, port) = (node_label(view, probe.node), probe.address.ip(), probe.address.port());
+    let protocol = if probe.service == Service::DnsUdp { "udp" } else { "tcp" };
+    let text = format!("Port {port}/{protocol} of {who} ({ip}) is not reached from {from}: {why}.");
+    Some(match probe.service {
+        Service::Icecast => Finding::note(TOPIC, text, "Open it if listeners are to use Icecast itself."),
+        _ => Finding::problem(TOPIC, text, format!("Open it in the firewall of {who}, or correct its --public-ip.")),
+    })
+}

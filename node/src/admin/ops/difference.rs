@@ -1,0 +1,70 @@
+//! How two mounts differ, setting by setting, without secrets. Read off their stored form, so that no setting is overlooked. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use autoradio_machine::Mount;
+use autoradio_proto::admin::SettingChange;
+use serde_json::Value;
+
+use crate::admin::settings::without_password;
+
+/// Parts of the names of what is never shown.
+const SECRET: [&str; 3] = ["password", "secret", "hash"];
+
+pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
+    let [old, new] = [old, new].map(|mount| {
+        let mut settings = BTreeMap::new();
+        flatten("", serde_json::to_value(mount).expect("it is plain data"), &mut settings);
+        settings
+    });
+    let names: BTreeSet<_> = old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)).collect();
+    let change = |name: &String| {
+        let [old, new] = [&old, &new].map(|all| all.get(name).map(|value| shown(name, value)).unwrap_or_default());
+        SettingChange { name: name.trim_end_matches("_ms").replace('_', "-"), old, new }
+    };
+    names.into_iter().map(change).collect()
+}
+
+/// What is set, by names with dots.
+fn flatten(name: &str, value: Value, into: &mut BTreeMap<String, Value>) {
+    match value {
+        Value::Object(fields) => {
+            for (field, value) in fields {
+                flatten(format!("{name}.{field}").trim_start_matches('.'), value, into);
+            }
+        }
+        Value::Null | Value::Bool(false) => {}
+        Value::Array(none) if none.is_empty() => {}
+        Value::String(none) if none.is_empty() => {}
+        value => drop(into.insert(name.to_owned(), value)),
+    }
+}
+
+fn shown(name: &str, value: &Value) -> String {
+    match (value, value.as_u64().filter(|_| name.ends_with("_ms"))) {
+        _ if SECRET.iter().any(|part| name.contains(part)) => "(hidden)".into(),
+        (_, Some(ms)) if ms % 1_000 == 0 => format!("{}s", ms / 1_000),
+        (_, Some(ms)) => format!("{ms}ms"),
+        (Value::String(text), _) => without_password(text),
+        (Value::Array(values), _) => values.iter().map(|value| shown(name, value)).collect::<Vec<_>>().join(", "),
+        (other, _) => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Relay;
+
+    use super::*;
+
+    #[test]
+    fn another_password_in_a_url_is_a_difference_and_is_not_shown() {
+        let mount = |password: &str, burst_ms| {
+            let urls = vec![format!("http://a:{password}@b.test/c")];
+            Mount { relay: Some(Relay { urls, on_demand: false, allow_private: false }), burst_ms, ..Mount::default() }
+        };
+        let found = difference(&mount("one", Some(2_000)), &mount("two", None));
+        let found: Vec<_> = found.iter().map(|it| format!("{} {}>{}", it.name, it.old, it.new)).collect();
+        assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c>http://…@b.test/c"]);
+    }
+}

@@ -1,0 +1,84 @@
+//! Gathers what [`diagnose`] judges: from all nodes and from the outside, at once.
+
+use std::{net::IpAddr, time::Duration};
+
+use autoradio_cluster::{server::Inspector, trust::now_ms};
+use autoradio_dns::lookup;
+use autoradio_machine::NodeId;
+use autoradio_policy::doctor::{Delegation, Examination, Examined, Finding, diagnose};
+use autoradio_proto::{
+    admin::{DoctorReply, FindingInfo},
+    peer::ExamineRequest,
+};
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+use crate::{admin::settings::word, context::Context};
+
+/// How long a node may take: what it asks has five seconds at most.
+const EXAMINE_LIMIT: Duration = Duration::from_secs(8);
+/// How long the outside may take, with servers that do not answer.
+const LOOKUP_LIMIT: Duration = Duration::from_secs(20);
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+
+/// `resolver`: an address, or empty for the system's.
+pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply, Status> {
+    let resolver = (!resolver.is_empty()).then(|| resolver.parse()).transpose();
+    let resolver = resolver.map_err(|_| Status::invalid_argument("the resolver is no address, such as 192.0.2.53"))?;
+    let view = context.view.now();
+    let nodes = join_all(view.catalog.members.keys().map(|node| examined(context, *node)));
+    let outside = async {
+        let found = timeout(LOOKUP_LIMIT, delegation(resolver, view.settings.domain()?)).await;
+        Some(found.unwrap_or_else(|_| Err("no answer in time".into())))
+    };
+    let (nodes, outside) = tokio::join!(nodes, outside);
+    let findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
+    let info = |Finding { topic, severity, text, cure }| FindingInfo {
+        topic: topic.into(),
+        severity: word(&severity),
+        text,
+        cure,
+    };
+    Ok(DoctorReply { findings: findings.into_iter().map(info).collect() })
+}
+
+async fn examined(context: &Context, node: NodeId) -> (NodeId, Examined) {
+    let asked_ms = now_ms();
+    let answer = timeout(EXAMINE_LIMIT, ask(context, node)).await.unwrap_or_else(|_| Err("no answer in time".into()));
+    (node, Examined { asked_ms: (asked_ms, now_ms()), answer })
+}
+
+async fn ask(context: &Context, node: NodeId) -> Result<Examination, String> {
+    let reply = if node == context.raft.node_id() {
+        context.examine().await
+    } else {
+        let mut client = context.peers.client(node).map_err(|error| error.to_string())?;
+        let why = |status: Status| match status.code() {
+            Code::Unimplemented => "it runs an earlier version".to_owned(),
+            _ => status.message().to_owned(),
+        };
+        client.examine(ExamineRequest {}).await.map_err(why)?.into_inner()
+    };
+    serde_json::from_str(&reply.json).map_err(|error| format!("its answer cannot be read: {error}"))
+}
+
+async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation, String> {
+    let resolvers: Vec<IpAddr> = match resolver {
+        Some(resolver) => vec![resolver],
+        None => {
+            let text =
+                tokio::fs::read_to_string(RESOLV_CONF).await.map_err(|error| format!("{RESOLV_CONF}: {error}"))?;
+            let named = |line: &str| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok();
+            text.lines().filter_map(named).collect()
+        }
+    };
+    let mut why = format!("{RESOLV_CONF} names no resolver");
+    for resolver in resolvers {
+        match lookup::delegation(resolver, domain).await {
+            Ok(found) => return Ok(found),
+            Err(error) => why = error.to_string(),
+        }
+    }
+    Err(why)
+}

@@ -1,0 +1,108 @@
+//! The events of all nodes as one stream. Where some are missing, it says so.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use autoradio_cluster::{
+    caller::Asker,
+    server::{Announcements, Inspector},
+};
+use autoradio_machine::NodeId;
+use autoradio_policy::label::node_label;
+use autoradio_process::backoff::Backoff;
+use autoradio_proto::{
+    admin::EventInfo,
+    peer::{AnnouncedEvent, AnnouncementsRequest},
+};
+use futures_util::StreamExt;
+use tokio::{
+    sync::{Semaphore, mpsc},
+    time::{sleep, timeout},
+};
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::task::AbortOnDropHandle;
+use tonic::Status;
+
+use crate::{
+    admin::{error::from_refusal, roles},
+    context::Context,
+};
+
+/// Who follow at once. Each has a stream from every node.
+static FOLLOWERS: Semaphore = Semaphore::const_new(16);
+/// Events that wait for who follows them; more are dropped, and counted in a notice. Waiting instead would fill the window of
+/// the connection that sound takes too.
+const WAITING_MAX: usize = 4_096;
+/// How often members and the follower's permission are looked at.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CALL_LIMIT: Duration = Duration::from_secs(5);
+const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+
+pub(super) type Merged = ReceiverStream<Result<EventInfo, Status>>;
+type Sink = mpsc::Sender<Result<EventInfo, Status>>;
+
+/// All events from now on, until the stream is dropped, the node stops, or who asks may look no more.
+pub(super) fn follow(context: Context, asker: Asker) -> Result<Merged, Status> {
+    let place = FOLLOWERS.try_acquire();
+    let place = place.map_err(|_| Status::resource_exhausted("too many follow the events here; ask another node"))?;
+    let (sink, merged) = mpsc::channel(WAITING_MAX);
+    context.tasks.clone().spawn(async move {
+        tokio::select! {
+            refused = follow_members(&context, &asker, &sink) => drop(sink.try_send(Err(refused))),
+            () = sink.closed() => {}
+            () = context.stop.cancelled() => {}
+        }
+        drop(place);
+    });
+    Ok(ReceiverStream::new(merged))
+}
+
+async fn follow_members(context: &Context, asker: &Asker, sink: &Sink) -> Status {
+    let mut nodes = BTreeMap::new();
+    loop {
+        if let Err(refusal) = context.raft.read_as(asker, roles::permit_view).await {
+            return from_refusal(&refusal);
+        }
+        let members = context.raft.catalog().members;
+        nodes.retain(|node, _| members.contains_key(node));
+        for &node in members.keys() {
+            let follow = || context.tasks.spawn(follow_node(context.clone(), node, sink.clone()));
+            nodes.entry(node).or_insert_with(|| AbortOnDropHandle::new(follow()));
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn follow_node(context: Context, node: NodeId, sink: Sink) {
+    let notice = |text: &str| {
+        let notice = format!("{}: {text}", node_label(&context.view.now(), node));
+        sink.try_send(Ok(EventInfo { json: String::new(), notice })).is_ok()
+    };
+    let (mut backoff, mut is_missed) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), false);
+    loop {
+        if let Some(mut events) = call(&context, node).await {
+            notice("following its events");
+            is_missed = false;
+            let mut dropped = 0;
+            while let Some(Ok(AnnouncedEvent { json, missed })) = events.next().await {
+                backoff.reset();
+                dropped += missed;
+                if dropped > 0 && notice(&format!("{dropped} events were not read in time")) {
+                    dropped = 0;
+                }
+                if !json.is_empty() && sink.try_send(Ok(EventInfo { json, notice: String::new() })).is_err() {
+                    dropped += 1;
+                }
+            }
+        }
+        is_missed = is_missed || notice("its events cannot be had; trying again");
+        sleep(backoff.step()).await;
+    }
+}
+
+async fn call(context: &Context, node: NodeId) -> Option<Announcements> {
+    if node == context.raft.node_id() {
+        return Some(context.events());
+    }
+    let mut client = context.peers.client(node).ok()?;
+    Some(timeout(CALL_LIMIT, client.announcements(AnnouncementsRequest {})).await.ok()?.ok()?.into_inner().boxed())
+}

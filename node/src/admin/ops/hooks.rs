@@ -1,0 +1,61 @@
+//! Changes to the list of hooks.
+
+use autoradio_cluster::{caller::Asker, raft::RaftHandle};
+use autoradio_machine::{HOOKS_KEY, Hook, Op, PutRequest, TxnRequest};
+use autoradio_policy::relay::shown;
+use autoradio_proto::admin::HookInfo;
+use tonic::Status;
+use url::Url;
+
+use crate::admin::{
+    mounts::{TRIES, current, transact, unchanged_since},
+    settings::{of_word, word},
+};
+
+/// A hook as it may be shown.
+pub(super) fn info(hook: &Hook) -> HookInfo {
+    let url = Url::parse(&hook.url).map_or_else(|error| format!("({error})"), |url| shown(&url));
+    HookInfo { id: hook.id, event: word(&hook.event), url }
+}
+
+pub(super) async fn add(raft: &RaftHandle, asker: &Asker, wanted: &HookInfo) -> Result<HookInfo, Status> {
+    let event = of_word(&wanted.event).map_err(Status::invalid_argument)?;
+    let no_url = |error| Status::invalid_argument(format!("{error}; write the URL as https://example.org/hook"));
+    let url = Url::parse(&wanted.url).map_err(no_url)?.to_string();
+    let add = |hooks: &mut Vec<Hook>, id| {
+        if let Some(same) = hooks.iter().find(|hook| hook.event == event && hook.url == url) {
+            return Err(Status::already_exists(format!("hook {} does that already", same.id)));
+        }
+        let hook = Hook { id, event, url: url.clone() };
+        hooks.push(hook.clone());
+        Ok(hook)
+    };
+    change(raft, asker, add).await
+}
+
+pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, id: u64) -> Result<HookInfo, Status> {
+    let delete = |hooks: &mut Vec<Hook>, _| match hooks.iter().position(|hook| hook.id == id) {
+        Some(at) => Ok(hooks.remove(at)),
+        None => Err(Status::not_found(format!("no hook {id}; radioctl hook list shows those there are"))),
+    };
+    change(raft, asker, delete).await
+}
+
+/// `change` is given the list, and an id that no hook ever had: the store's revision.
+async fn change(
+    raft: &RaftHandle,
+    asker: &Asker,
+    change: impl Fn(&mut Vec<Hook>, u64) -> Result<Hook, Status>,
+) -> Result<HookInfo, Status> {
+    for _ in 0..TRIES {
+        let catalog = current(raft).await?;
+        let mut hooks = catalog.hooks.to_vec();
+        let changed = change(&mut hooks, catalog.revision.unsigned_abs())?;
+        let put = PutRequest { key: HOOKS_KEY.into(), value: Hook::list_to_json(&hooks), ..PutRequest::default() };
+        let compare = vec![unchanged_since(HOOKS_KEY.into(), catalog.revision)];
+        if transact(raft, asker, TxnRequest { compare, success: vec![Op::Put(put)], failure: vec![] }).await? {
+            return Ok(info(&changed));
+        }
+    }
+    Err(Status::aborted("the hooks were changed by others at the same time; try again"))
+}

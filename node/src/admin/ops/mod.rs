@@ -1,0 +1,51 @@
+//! The calls of the Ops service.
+
+mod apply;
+mod difference;
+mod doctor;
+mod events;
+mod hooks;
+
+use autoradio_cluster::caller::Asker;
+use autoradio_proto::admin::{
+    ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, HookInfo,
+    ListHooksReply, ListHooksRequest, ops_server::Ops,
+};
+use tonic::{Request, Response, Status};
+
+use super::service::AdminService;
+
+#[tonic::async_trait]
+impl Ops for AdminService {
+    type EventsStream = events::Merged;
+
+    async fn doctor(&self, request: Request<DoctorRequest>) -> Result<Response<DoctorReply>, Status> {
+        let context = self.for_owner(&Asker::of(&request)).await?;
+        doctor::run(&context, &request.get_ref().resolver).await.map(Response::new)
+    }
+
+    async fn events(&self, request: Request<EventsRequest>) -> Result<Response<events::Merged>, Status> {
+        let asker = Asker::of(&request);
+        events::follow(self.for_viewer(&asker).await?, asker).map(Response::new)
+    }
+
+    async fn add_hook(&self, request: Request<HookInfo>) -> Result<Response<HookInfo>, Status> {
+        let asker = Asker::of(&request);
+        hooks::add(&self.for_owner(&asker).await?.raft, &asker, request.get_ref()).await.map(Response::new)
+    }
+
+    async fn list_hooks(&self, request: Request<ListHooksRequest>) -> Result<Response<ListHooksReply>, Status> {
+        let catalog = self.for_owner(&Asker::of(&request)).await?.raft.catalog();
+        Ok(Response::new(ListHooksReply { hooks: catalog.hooks.iter().map(hooks::info).collect() }))
+    }
+
+    async fn delete_hook(&self, request: Request<DeleteHookRequest>) -> Result<Response<HookInfo>, Status> {
+        let asker = Asker::of(&request);
+        hooks::delete(&self.for_owner(&asker).await?.raft, &asker, request.get_ref().id).await.map(Response::new)
+    }
+
+    async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {
+        let asker = Asker::of(&request);
+        apply::run(&self.for_owner(&asker).await?, &asker, request.get_ref()).await.map(Response::new)
+    }
+}

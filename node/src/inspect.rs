@@ -1,0 +1,101 @@
+//! What a node finds out about itself, and the events that it announces: for its administrator, who may ask at any node.
+
+use std::{io, path::Path, time::Duration};
+
+use autoradio_cluster::{
+    server::{Announcements, Inspector},
+    tls,
+    trust::now_ms,
+};
+use autoradio_policy::doctor::{Certificate, Examination, Probe, Service, probes};
+use autoradio_process::open_files::Places;
+use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
+use futures_util::{StreamExt, future::join_all};
+use rustix::process::{Resource, getrlimit};
+use rustls::pki_types::{CertificateDer, pem::PemObject};
+use tokio::{net::TcpStream, task::spawn_blocking, time::timeout};
+use tokio_stream::wrappers::{BroadcastStream, errors::BroadcastStreamRecvError::Lagged};
+
+use crate::context::Context;
+
+/// How long a port may take to answer: a lost SYN is sent again after a second.
+const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+
+#[tonic::async_trait]
+impl Inspector for Context {
+    async fn examine(&self) -> ExamineReply {
+        ExamineReply { json: serde_json::to_string(&examine(self).await).expect("it is plain data") }
+    }
+
+    fn events(&self) -> Announcements {
+        let events = BroadcastStream::new(self.air.reporter.events.follow()).map(|next| match next {
+            Ok(announced) => AnnouncedEvent { json: announced.json(), missed: 0 },
+            Err(Lagged(missed)) => AnnouncedEvent { json: String::new(), missed },
+        });
+        events.map(Ok).take_until(self.stop.clone().cancelled_owned()).boxed()
+    }
+}
+
+async fn examine(context: &Context) -> Examination {
+    let (asked_ms, view, space) = (now_ms(), context.view.now(), context.raft.space());
+    let (ports, icecast, certificates, open_files) = tokio::join!(
+        join_all(probes(&view).into_iter().map(|probe| try_port(probe, &view.settings.domain))),
+        autoradio_air::icecast_version(&context.config.icecast),
+        certificates(context),
+        spawn_blocking(|| std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)),
+    );
+    Examination {
+        open_files: open_files.unwrap_or_default() as u64,
+        open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
+        open_files_wanted: Places::files_wanted(context.config.places.asked()),
+        disk_available_bytes: space.available_bytes,
+        disk_needed_bytes: space.needed_bytes,
+        icecast,
+        certificates,
+        ports,
+        clock_ms: (asked_ms, now_ms()),
+    }
+}
+
+async fn try_port(probe: Probe, domain: &str) -> (Probe, Option<String>) {
+    let tried = match probe.service {
+        Service::DnsUdp => autoradio_dns::lookup::probe(probe.address, domain).await,
+        _ => match timeout(CONNECT_LIMIT, TcpStream::connect(probe.address)).await {
+            Ok(connected) => connected.map(drop),
+            Err(_) => Err(io::ErrorKind::TimedOut.into()),
+        },
+    };
+    (probe, tried.err().map(|error| error.to_string()))
+}
+
+async fn certificates(context: &Context) -> Vec<Certificate> {
+    let mut all = Vec::new();
+    let mut add = |name: &str, valid_s, renewal: &str| {
+        all.push(Certificate { name: name.into(), valid_s, renewal: renewal.into() });
+    };
+    if let Some(credentials) = context.peers.keyring().credentials() {
+        let own = credentials.validity();
+        let own = (own.not_before_s.cast_signed(), own.not_after_s.cast_signed());
+        add(
+            "the certificate for other nodes",
+            Some(own),
+            "It is renewed by itself: the node's log says what hinders it.",
+        );
+        add("the cluster's CA", valid_s(credentials.ca()), "A cluster that is restored from a backup has a new one.");
+    }
+    if let Some(files) = &context.config.client_tls.files {
+        let renewal = "Put a new one in its place: it is read without a restart.";
+        for path in std::iter::once(&files.cert).chain(&files.trusted_ca) {
+            add(&path.display().to_string(), file_valid_s(path).await, renewal);
+        }
+    }
+    all
+}
+
+async fn file_valid_s(path: &Path) -> Option<(i64, i64)> {
+    valid_s(&CertificateDer::from_pem_slice(&tokio::fs::read(path).await.ok()?).ok()?)
+}
+
+fn valid_s(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
+    tls::facts(certificate).map(|facts| (facts.not_before_s, facts.not_after_s))
+}

@@ -1,0 +1,59 @@
+//! How far a node is that joins or catches up, for who waits at a terminal. In lines, since the log is written there too.
+
+use std::{
+    io::{IsTerminal, stderr},
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use autoradio_proto::admin::{CatchUp, StateRequest, setup_client::SetupClient};
+use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::{config::Config, daemon::socket, log};
+
+/// Between two lines, and before the first: most starts are over by then.
+const EVERY: Duration = Duration::from_secs(2);
+
+/// Tells how far the daemon is, this process or another, until it has caught up or this is dropped. Silent without a terminal.
+pub(crate) fn show(config: &Config) -> Option<AbortOnDropHandle<()>> {
+    let socket = config.admin_socket.clone().filter(|_| stderr().is_terminal())?;
+    Some(AbortOnDropHandle::new(tokio::spawn(follow(socket))))
+}
+
+async fn follow(path: PathBuf) {
+    let (began, mut first) = (Instant::now(), None);
+    loop {
+        sleep(EVERY).await;
+        let ask = async { SetupClient::new(socket::connect(&path).await.ok()??).state(StateRequest {}).await.ok() };
+        // Why a daemon does not answer is told by who waits for it.
+        let Ok(Some(state)) = timeout(EVERY, ask).await else { continue };
+        let Some(now) = state.into_inner().catch_up else { return };
+        if now.applied_index >= now.wanted_index {
+            log::say(format_args!("{} s: {}", began.elapsed().as_secs(), now.waiting_for));
+        } else {
+            let (since, from) = *first.get_or_insert((Instant::now(), now.applied_index));
+            log::say(catching_up(&now, from, since.elapsed()));
+        }
+    }
+}
+
+/// With an estimate, by how far it came `from` an entry in the time that it `took`.
+fn catching_up(now: &CatchUp, from: u64, took: Duration) -> String {
+    let (done, left) = (now.applied_index.saturating_sub(from), now.wanted_index.saturating_sub(now.applied_index));
+    let left_ms = (took.as_millis() * u128::from(left)).checked_div(done.into());
+    let estimate = left_ms.map(|ms| format!(", about {} s left", ms.div_ceil(1_000))).unwrap_or_default();
+    format!("catching up: entry {} of {}{estimate}", now.applied_index, now.wanted_index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_an_estimate_once_it_has_moved() {
+        let now = CatchUp { applied_index: 300, wanted_index: 1_000, ..CatchUp::default() };
+        assert_eq!(catching_up(&now, 300, EVERY), "catching up: entry 300 of 1000");
+        assert_eq!(catching_up(&now, 100, EVERY), "catching up: entry 300 of 1000, about 7 s left");
+    }
+}
