@@ -5,10 +5,14 @@ use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use crate::duration;
 
 /// Names that `--clear` takes.
-pub(crate) const SETTINGS: [&str; 12] = [
+pub(crate) const SETTINGS: [&str; 16] = [
     "burst",
     "hold",
     "max-listeners",
+    "charset",
+    "source-timeout",
+    "chain",
+    "sid",
     "public",
     "title",
     "description",
@@ -32,6 +36,18 @@ pub(crate) struct Settings {
     /// The most listeners in the whole cluster
     #[arg(long, value_name = "NUMBER")]
     pub(crate) max_listeners: Option<u32>,
+    /// The charset of titles that are not UTF-8 and name none, such as windows-1251 [default: guessed]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) charset: Option<String>,
+    /// How long a source whose connection lives may send nothing [default: 2m]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
+    pub(crate) source_timeout: Option<u32>,
+    /// Send Ogg as a chain with titles (true), or as one unbroken stream (false) [default: one stream to browsers]
+    #[arg(long, value_name = "true|false")]
+    pub(crate) chain: Option<bool>,
+    /// Its stream id in SHOUTcast's addresses; the mount with 1 plays at /;
+    #[arg(long, value_name = "NUMBER")]
+    pub(crate) sid: Option<u32>,
     /// Let directories list the mount
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) public: Option<bool>,
@@ -129,6 +145,10 @@ impl Settings {
             burst_ms: self.burst,
             hold_ms: self.hold,
             max_listeners: self.max_listeners,
+            charset: self.charset.clone(),
+            source_timeout_ms: self.source_timeout,
+            chain: self.chain,
+            sid: self.sid,
             public: self.public,
             title: self.title.clone(),
             description: self.description.clone(),
@@ -147,6 +167,10 @@ impl Settings {
             "burst" => self.burst.is_some(),
             "hold" => self.hold.is_some(),
             "max-listeners" => self.max_listeners.is_some(),
+            "charset" => self.charset.is_some(),
+            "source-timeout" => self.source_timeout.is_some(),
+            "chain" => self.chain.is_some(),
+            "sid" => self.sid.is_some(),
             "public" => self.public.is_some(),
             "title" => self.title.is_some(),
             "description" => self.description.is_some(),

@@ -144,6 +144,14 @@ pub(crate) struct Settings {
     genre: Option<String>,
     /// Its web site.
     url: Option<String>,
+    /// The charset of titles that are not UTF-8 and name none.
+    charset: Option<String>,
+    /// How long a source may send nothing.
+    source_timeout_ms: Option<u32>,
+    /// Whether Ogg is sent as a chain.
+    chain: Option<bool>,
+    /// Its stream id in SHOUTcast's addresses.
+    sid: Option<u32>,
     /// What is heard while no source sends: mounts, or `silence`.
     fallback: Vec<String>,
     /// How long the source is away before that.

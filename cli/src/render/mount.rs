@@ -198,6 +198,10 @@ fn settings(username: &str, settings: &MountSettings) -> Vec<(&'static str, Stri
         ("description", &settings.description),
         ("genre", &settings.genre),
         ("url", &settings.url),
+        ("charset", &settings.charset),
+        ("source-timeout", &time(settings.source_timeout_ms)),
+        ("chain", &settings.chain.map(|chain| chain.to_string())),
+        ("sid", &settings.sid.map(|sid| sid.to_string())),
     ];
     rows.extend(texts.into_iter().filter_map(|(name, text)| text.clone().map(|text| (name, text))));
     rows.extend(said("fallback", &settings.fallback.join(", ")));

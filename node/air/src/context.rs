@@ -41,6 +41,8 @@ pub struct Config {
     pub liquidsoap: ProgramMode,
     /// At most so many listeners.
     pub max_clients: u32,
+    /// Reverse proxies whose word on their clients counts.
+    pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
     /// How many connections of each kind there may be.
     pub places: Places,
 }

@@ -22,6 +22,7 @@ mod parts;
 mod problems;
 mod relay;
 mod report;
+mod show_keeper;
 mod tap;
 mod timer;
 mod transcode;

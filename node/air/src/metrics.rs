@@ -14,7 +14,7 @@ pub struct Metrics {
     pub listeners: Gauge,
     /// Listeners let in since start.
     pub listeners_total: Counter,
-    /// Listeners dropped because they did not read fast enough.
+    /// Times that a listener fell so far behind that it missed sound, or was dropped.
     pub slow_listeners_total: Counter,
     /// Bytes sent to listeners.
     pub sent_bytes_total: Counter,
@@ -70,7 +70,7 @@ impl Metrics {
         // prometheus-client adds `_total` itself.
         for (name, help, counter) in [
             ("listeners_admitted", "Listeners let in", &self.listeners_total),
-            ("slow_listeners", "Listeners dropped for being too slow", &self.slow_listeners_total),
+            ("slow_listeners", "Times that a listener fell behind and missed sound", &self.slow_listeners_total),
             ("sent_bytes", "Bytes sent to listeners", &self.sent_bytes_total),
             ("sources", "Sources accepted", &self.sources_total),
             ("sources_refused", "Source requests refused", &self.sources_refused_total),

@@ -13,7 +13,7 @@ use crate::{
     hooks,
     icecast::{self, IcecastError},
     origin::Claims,
-    relay, report,
+    relay, report, show_keeper,
     tap::LogTap,
     transcode,
 };
@@ -30,6 +30,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(clock::keep_time(ctx, stop)));
     ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
     ctx.lasting.keep("the announcer of events", ctx.clone(), |ctx, stop| Box::pin(report::announce(ctx, stop)));
+    ctx.lasting.keep("the keeper of shows", ctx.clone(), |ctx, stop| Box::pin(show_keeper::keep(ctx, stop)));
     fabric::start(ctx);
     fallback::start(claims.clone());
     relay::start(claims.clone());

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
-use autoradio_media::{Container, FrameKind, Position};
+use autoradio_media::{Container, FrameKind, Position, Title};
 use bytes::Bytes;
 use tokio::{sync::watch, time::timeout};
 
@@ -77,7 +77,7 @@ impl LogTap {
         Some(Beginning {
             content_type,
             ice: ice.unwrap_or_default().into_iter().collect(),
-            title: title.map_or_else(String::new, |t| String::from_utf8_lossy(&t).into_owned()),
+            title: title.map_or_else(String::new, |t| Title::text_of(&t)),
         })
     }
 
@@ -96,7 +96,7 @@ impl LogTap {
                 audio.push(frame.data);
             } else if audio.is_empty() {
                 self.at = Some(frame.position);
-                return Some(Next::Title(String::from_utf8_lossy(&frame.data).into_owned()));
+                return Some(Next::Title(Title::text_of(&frame.data)));
             } else {
                 // Sent with the next call, after the audio before it.
                 break;

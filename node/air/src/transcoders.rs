@@ -154,6 +154,7 @@ mod tests {
             icecast_listen: ([127, 0, 0, 1], 8000).into(),
             liquidsoap: ProgramMode::Off,
             max_clients: 1,
+            trusted_proxies: vec![],
             places: Places::new(1, 1_000_000).unwrap(),
         };
         let name = |path: &str| MountName::parse(path).unwrap();

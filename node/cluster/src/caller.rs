@@ -94,6 +94,12 @@ impl Asker {
         Self { credentials: Credentials::CommonName(name.to_owned()), ..self }
     }
 
+    /// Somebody at this address who has shown nothing yet.
+    #[must_use]
+    pub fn at(from: impl Into<String>) -> Self {
+        Self { from: from.into(), ..Self::default() }
+    }
+
     /// The node, or somebody whom it vouches for, such as who holds a join token.
     #[must_use]
     pub fn trusted(name: impl Into<String>, from: impl Into<String>) -> Self {

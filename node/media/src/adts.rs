@@ -72,6 +72,10 @@ impl AdtsParser {
         format!("aac {} Hz{}", header.rate_hz, channels_name(header.channels))
     }
 
+    pub(crate) fn is_in_tag(&self) -> bool {
+        self.0.is_in_tag()
+    }
+
     pub(crate) fn skipped_bytes(&self) -> u64 {
         self.0.skipped_bytes()
     }

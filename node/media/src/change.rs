@@ -1,11 +1,14 @@
 //! Where a stream becomes another one for who decodes it already.
 
 use bytes::Bytes;
+use crc::{CRC_32_ISCSI, Crc};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Container,
+    Container, FrameKind, MountLog, Position,
+    adts::Adts,
     ogg::{Codec, streams},
+    sync::{Codec as _, Found},
     webm::setup::Setup,
 };
 
@@ -14,9 +17,9 @@ use crate::{
 pub enum Change {
     /// Other settings of the same codec, such as Vorbis' codebooks.
     Setup,
-    /// Another sample rate or number of channels, in Ogg.
+    /// Another sample rate or number of channels, in Ogg and AAC.
     Format,
-    /// Another codec in Ogg, or anything in WebM, of which a stream has one header.
+    /// Another codec in Ogg, or anything in WebM and FLAC, of which a stream has one header.
     Stream,
 }
 
@@ -40,8 +43,59 @@ impl Change {
                 let (before, after) = (Setup::of_header(before)?, Setup::of_header(after)?);
                 (before != after).then_some(Self::Stream)
             }
+            Container::Flac => (before != after).then_some(Self::Stream),
             Container::Mp3 | Container::Adts | Container::Bytes => None,
         }
+    }
+
+    /// Between two frames of AAC, each of which says its format. HE-AAC says half of its rate.
+    pub(crate) fn between_adts(before: &[u8], after: &[u8]) -> Option<Self> {
+        (adts_format(before)? != adts_format(after)?).then_some(Self::Format)
+    }
+}
+
+/// Sample rate and channels of a frame of AAC.
+fn adts_format(frame: &[u8]) -> Option<(u32, u8)> {
+    match Adts::header(frame) {
+        Found::Header(header) => Some((header.rate_hz, header.channels)),
+        Found::NeedMore | Found::Nothing => None,
+    }
+}
+
+/// What a decoder was set up with, in a few bytes: for listeners that leave out a part of a stream, and its changes with it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Chain {
+    /// Where its headers are, if it has any.
+    pub header: Option<Position>,
+    /// Equal where a decoder can go on.
+    pub setup: u32,
+}
+
+impl Chain {
+    /// The one in force at a place of a log, which is often this one still.
+    #[must_use]
+    pub fn at(self, log: &MountLog, position: Position) -> Self {
+        static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+        let container = log.container(position.epoch).unwrap_or_default();
+        let header = match container {
+            Container::Ogg | Container::WebM | Container::Flac => log.header_for(position),
+            Container::Mp3 | Container::Adts | Container::Bytes => None,
+        };
+        let setup = match (&header, container) {
+            (Some(header), _) if self.header == Some(header.position) => self.setup,
+            (Some(header), Container::Ogg) => CRC.checksum(
+                &sounds(&header.data).into_iter().filter_map(|sound| sound.setup).flatten().collect::<Vec<_>>(),
+            ),
+            (Some(header), _) => CRC.checksum(&header.data),
+            (None, Container::Adts) => {
+                let frame = log.frames().rfind(|frame| frame.position <= position && frame.kind == FrameKind::Join);
+                frame
+                    .and_then(|frame| adts_format(&frame.data))
+                    .map_or(0, |(rate, channels)| rate << 8 | u32::from(channels))
+            }
+            (None, _) => 0,
+        };
+        Self { header: header.map(|header| header.position), setup }
     }
 }
 

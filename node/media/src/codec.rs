@@ -13,6 +13,8 @@ pub enum Container {
     Ogg,
     /// WebM and Matroska.
     WebM,
+    /// FLAC without Ogg.
+    Flac,
     /// Anything else: passes as bytes, cut anywhere.
     #[default]
     Bytes,
@@ -30,8 +32,15 @@ impl Container {
                 Self::Ogg
             }
             "video/webm" | "audio/webm" | "video/x-matroska" | "audio/x-matroska" => Self::WebM,
+            "audio/flac" | "audio/x-flac" => Self::Flac,
             _ => Self::Bytes,
         }
+    }
+
+    /// Whether titles may be put between its bytes (ICY). Ogg and WebM carry their own, and players would decode the blocks.
+    #[must_use]
+    pub fn takes_icy(self) -> bool {
+        !matches!(self, Self::Ogg | Self::WebM)
     }
 
     /// Whether a stream of the one `Content-Type` can go on as one of the other: encoders call the same container by

@@ -1,11 +1,17 @@
 //! Finds out what a source really sends. What it says of it is often its program's default, or follows from the mount's name:
 //! ffmpeg says `audio/mpeg` of everything, and frames of another codec would be none.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::{Container, Cut, FrameKind, Parser};
+use crate::{
+    Container, Cut, FrameKind, Parser,
+    sync::{TAG_HEADER_BYTES, tag_bytes},
+};
 
+use signature::{Signature, may_be_known, signature};
+
+mod signature;
 #[cfg(test)]
 mod tests;
 
@@ -14,30 +20,37 @@ const FRAMES_SURE: usize = 3;
 /// Where a codec is announced that is not known here, and what comes begins as a known one, so much is held back until that is
 /// sure: half a second of a stream of 128 kbit/s.
 const HELD_BYTES_MAX: usize = 8 * 1024;
-/// After so much without a frame of any codec the bytes pass as they are: players know more codecs.
+/// So much without a frame of any codec is no sound.
 const STRANGE_BYTES_MAX: u64 = 64 * 1024;
-/// A tag at the start, which may have a cover picture, is no frame either.
-const TAG_BYTES_MAX: u64 = 1024 * 1024;
 
-/// What streams begin with: Ogg, WebM, a tag before MP3 or AAC.
-const BEGINNINGS: [&[u8]; 3] = [b"OggS", b"\x1a\x45\xdf\xa3", TAG];
-const TAG: &[u8] = b"ID3";
-const BEGINNING_BYTES: usize = 4;
+/// Why nobody could play what a source sends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Unplayable {
+    /// A format that can only be played from its beginning.
+    #[error("it sends {0}, which no listener can join in the middle; send MP3, AAC (ADTS), Ogg, WebM or FLAC")]
+    FileFormat(String),
+    /// Bytes in which no frame is found.
+    #[error(
+        "no sound is found in what it sends; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, in one format"
+    )]
+    NoFrames,
+}
 
-/// Whether a stream that begins so, as far as it has come, may be of a known codec.
-fn may_be_known(start: &[u8]) -> bool {
-    let begins = |with: &&[u8]| start.iter().zip(with.iter()).all(|(one, other)| one == other);
-    let has_sync =
-        start.first().is_none_or(|first| *first == 0xff) && start.get(1).is_none_or(|byte| byte & 0xe0 == 0xe0);
-    has_sync || BEGINNINGS.iter().any(begins)
+/// Whether a type is one that somebody chose for a codec that is not known here: such a stream passes as it is, since players know more.
+fn is_believed(content_type: &str) -> bool {
+    const ANYTHING: [&str; 4] = ["text/", "image/", "application/octet-stream", "application/x-www-form-urlencoded"];
+    Container::of_mime(content_type) == Container::Bytes
+        && !content_type.is_empty()
+        && !ANYTHING.iter().any(|generic| content_type.starts_with(generic))
 }
 
 /// What each container is called where a source called it something else.
-const TYPES: [(Container, &str); 4] = [
+const TYPES: [(Container, &str); 5] = [
     (Container::Mp3, "audio/mpeg"),
     (Container::Adts, "audio/aac"),
     (Container::Ogg, "application/ogg"),
     (Container::WebM, "video/webm"),
+    (Container::Flac, "audio/flac"),
 ];
 
 /// What a source sends.
@@ -81,64 +94,115 @@ impl Candidate {
 pub struct Detector {
     announced: Candidate,
     others: Vec<Candidate>,
-    /// The first bytes.
-    start: Vec<u8>,
+    /// The first bytes after the tags, until their signature is known.
+    start: Option<BytesMut>,
+    /// Bytes of a tag that are still to come: a cover may look like anything.
+    tag_left: usize,
+    /// So many bytes of frames show that it is what was announced.
+    enough_bytes: usize,
+    refused: Option<Unplayable>,
 }
 
 impl Detector {
     /// For a source that says it sends this.
     #[must_use]
     pub fn new(content_type: &str) -> Self {
-        let announced = Container::of_mime(content_type);
+        let container = Container::of_mime(content_type);
         // Containers of video that are not known here may have MP3 or AAC within them, whole.
-        let is_video = announced == Container::Bytes && content_type.trim().to_ascii_lowercase().starts_with("video/");
-        let others = TYPES.iter().filter(|(container, _)| *container != announced && !is_video);
+        let is_video = container == Container::Bytes && content_type.trim().to_ascii_lowercase().starts_with("video/");
+        let says_nothing = container == Container::Bytes && !is_believed(content_type);
+        let (container, content_type) = if says_nothing { TYPES[0] } else { (container, content_type) };
+        let others = TYPES.iter().filter(|(other, _)| *other != container && !is_video);
         Self {
             announced: Candidate::new(content_type),
             others: others.map(|(_, content_type)| Candidate::new(content_type)).collect(),
-            start: Vec::new(),
+            start: Some(BytesMut::new()),
+            tag_left: 0,
+            enough_bytes: 1,
+            refused: None,
         }
     }
 
     /// Takes the next bytes; what they are, once that is known. Nothing must follow then.
     pub fn push(&mut self, bytes: &Bytes) -> Option<Detected> {
-        self.start.extend(bytes.iter().take(BEGINNING_BYTES - self.start.len()));
-        for candidate in self.others.iter_mut().chain([&mut self.announced]) {
-            let cuts = candidate.parser.push(bytes);
-            candidate.take(cuts);
-        }
+        let bytes = self.after_start(bytes).filter(|_| self.refused.is_none())?;
+        self.each(|parser| parser.push(&bytes));
         self.decide()
     }
 
     /// The source has ended: what it was, as far as that is to be known.
     pub fn finish(&mut self) -> Detected {
-        for candidate in self.others.iter_mut().chain([&mut self.announced]) {
-            let cuts = candidate.parser.finish();
-            candidate.take(cuts);
-        }
+        let held = self.start.take().unwrap_or_default().freeze();
+        self.each(|parser| [parser.push(&held), parser.finish()].concat());
         self.decide().unwrap_or_else(|| Self::give(&mut self.announced))
     }
 
+    /// Why nothing will come of it, once that is sure.
+    #[must_use]
+    pub fn unplayable(&self) -> Option<Unplayable> {
+        self.refused.clone().or((self.skipped_bytes() > STRANGE_BYTES_MAX).then_some(Unplayable::NoFrames))
+    }
+
+    /// Bytes that no codec has a use for; tags in front do not count.
+    #[must_use]
+    pub fn skipped_bytes(&self) -> u64 {
+        self.others
+            .iter()
+            .map(|other| other.parser.skipped_bytes())
+            .fold(self.announced.parser.skipped_bytes(), u64::min)
+    }
+
+    fn each(&mut self, cut: impl Fn(&mut Parser) -> Vec<Cut>) {
+        for candidate in self.others.iter_mut().chain([&mut self.announced]) {
+            let cuts = cut(&mut candidate.parser);
+            candidate.take(cuts);
+        }
+    }
+
+    /// Passes over tags and looks at the signature; gives what is for the parsers.
+    fn after_start(&mut self, bytes: &Bytes) -> Option<Bytes> {
+        let Some(start) = &mut self.start else { return Some(bytes.clone()) };
+        start.extend_from_slice(bytes);
+        loop {
+            let passed = self.tag_left.min(start.len());
+            start.advance(passed);
+            self.tag_left -= passed;
+            let Some(tag) = start.first_chunk().and_then(tag_bytes) else { break };
+            self.tag_left = tag;
+        }
+        let is_believed = is_believed(&self.announced.content_type);
+        let is_own = is_believed && !may_be_known(start);
+        let found = signature(start).filter(|_| start.len() >= TAG_HEADER_BYTES);
+        match found.or(is_own.then_some(Signature::None))? {
+            Signature::Known(container) => {
+                let is_other = container != Container::of_mime(&self.announced.content_type);
+                let name = TYPES.iter().find(|(known, _)| is_other && *known == container);
+                self.only(name.map(|(_, name)| *name));
+            }
+            Signature::Passes(name) => self.only((!is_believed).then_some(name)),
+            Signature::Refused(why) => self.refused = Some(why),
+            Signature::None if is_believed && !is_own => self.enough_bytes = HELD_BYTES_MAX,
+            Signature::None => {}
+        }
+        self.start.take().map(BytesMut::freeze)
+    }
+
+    /// It is of this type, or else of the announced one, and of no other.
+    fn only(&mut self, content_type: Option<&str>) {
+        self.others.clear();
+        if let Some(content_type) = content_type {
+            self.announced = Candidate::new(content_type);
+        }
+    }
+
     fn decide(&mut self) -> Option<Detected> {
-        let is_known = Container::of_mime(&self.announced.content_type) != Container::Bytes;
         // Bytes of no known codec are all taken for frames.
-        let (least, enough) = match is_known {
-            true => (self.announced.bytes, 1),
-            false if may_be_known(&self.start) => (0, HELD_BYTES_MAX),
-            false => (0, 1),
-        };
+        let least = if is_believed(&self.announced.content_type) { 0 } else { self.announced.bytes };
         let sure = self.others.iter_mut().filter(|other| other.is_sure() && other.bytes > least);
         if let Some(best) = sure.max_by_key(|other| other.bytes) {
             return Some(Self::give(best));
         }
-        if self.announced.bytes >= enough {
-            return Some(Self::give(&mut self.announced));
-        }
-        let strange = if self.start.starts_with(TAG) { STRANGE_BYTES_MAX + TAG_BYTES_MAX } else { STRANGE_BYTES_MAX };
-        (self.announced.parser.skipped_bytes() > strange).then(|| {
-            let parser = Parser::raw();
-            Detected { content_type: self.announced.content_type.clone(), parser, cuts: Vec::new() }
-        })
+        (self.announced.bytes >= self.enough_bytes).then(|| Self::give(&mut self.announced))
     }
 
     fn give(candidate: &mut Candidate) -> Detected {

@@ -49,6 +49,11 @@ impl Format {
                 let codecs = streams(header).into_iter().map(|stream| stream.codec.describe());
                 format!("ogg {}", codecs.filter(|codec| !codec.is_empty()).collect::<Vec<_>>().join(" + "))
             }
+            Container::Flac => {
+                let mut parser = Parser::new(&self.content_type);
+                parser.push(header);
+                parser.describe()
+            }
             Container::WebM => Setup::of_header(header).map(|setup| setup.describe()).unwrap_or_default(),
             _ => {
                 let mut parser = Parser::new(&self.content_type);

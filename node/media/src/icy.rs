@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::text::start_of;
+use crate::{Title, text::start_of};
 
 mod extract;
 pub use extract::{IcyExtractor, Part};
@@ -64,31 +64,43 @@ impl IcyInserter {
     fn next_block(&mut self, title: Option<&str>) -> Bytes {
         match title.map(|title| start_of(title, TITLE_BYTES_MAX)) {
             Some(title) if self.sent.as_deref() != Some(title) => {
-                self.sent = Some(title.into());
-                block(title)
+                let before = self.sent.replace(title.into());
+                // Players keep an address until they are told another.
+                block_after(title, before.is_some_and(|before| !Title::decode(&before).url.is_empty()))
             }
             _ => UNCHANGED,
         }
     }
 }
 
-/// A metadata block: its length in units of 16 bytes, `StreamTitle='…';`, zeros.
+/// A metadata block: its length in units of 16 bytes, `StreamTitle='…';`, `StreamUrl='…';` where the [`Title`] has one, zeros.
 ///
 /// Quotes in the title stay as they are, as with Icecast: players look for the `';` at the end. One that a title has itself
-/// gets the typographic apostrophe. Control characters become blanks, since players take a zero for the end. What is too long
+/// gets the typographic apostrophe, and so does `='`, by which they find a field.
+/// Control characters become blanks, since players take a zero for the end. What is too long
 /// is cut between two characters.
 #[must_use]
 pub fn block(title: &str) -> Bytes {
-    let title = title.replace("';", "\u{2019};");
+    block_after(title, false)
+}
+
+fn block_after(title: &str, had_url: bool) -> Bytes {
+    let Title { text, url } = Title::decode(title);
+    let title = text.replace("';", "\u{2019};").replace("='", "=\u{2019}");
     let title = start_of(&title, TITLE_BYTES_MAX);
     let text_bytes = BEFORE_TITLE.len() + title.len() + AFTER_TITLE.len();
-    let units = text_bytes.div_ceil(UNIT_BYTES);
+    let field = format!("StreamUrl='{}';", url.replace('\'', "%27").replace(char::is_control, ""));
+    // Half an address leads nowhere.
+    let is_sent = (had_url || !url.is_empty()) && text_bytes + field.len() <= TEXT_BYTES_MAX;
+    let field = if is_sent { field.as_bytes() } else { &[] };
+    let units = (text_bytes + field.len()).div_ceil(UNIT_BYTES);
     let mut block = BytesMut::with_capacity(1 + units * UNIT_BYTES);
     block.put_u8(u8::try_from(units).expect("the title's bound keeps it to 255"));
     block.put_slice(BEFORE_TITLE);
     // Only ASCII's: the two-byte ones cannot be taken for anything else.
     block.extend(title.bytes().map(|byte| if byte.is_ascii_control() { b' ' } else { byte }));
     block.put_slice(AFTER_TITLE);
+    block.put_slice(field);
     block.resize(1 + units * UNIT_BYTES, 0);
     block.freeze()
 }

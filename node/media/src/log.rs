@@ -73,6 +73,8 @@ pub struct MountLog {
     newest: Option<Position>,
     /// Frames of older epochs are refused.
     fence: u64,
+    /// Nobody starts in older epochs.
+    pub(crate) joins_from: u64,
     bytes: usize,
 }
 
@@ -99,6 +101,7 @@ impl MountLog {
             title: None,
             newest: None,
             fence: 0,
+            joins_from: 0,
             bytes: 0,
         }
     }
@@ -135,6 +138,11 @@ impl MountLog {
     /// Refuses frames of epochs before this one from now on: the origin has begun it, and said what it continues.
     pub fn fence(&mut self, epoch: u64) {
         self.fence = self.fence.max(epoch);
+    }
+
+    /// Lets no listener start in an epoch before this one: they ended long ago.
+    pub fn join_from(&mut self, epoch: u64) {
+        self.joins_from = self.joins_from.max(epoch);
     }
 
     /// Sets the headers in force before the oldest frame, for a log that begins in the middle of a chain. A header that

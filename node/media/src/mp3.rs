@@ -140,6 +140,10 @@ impl Mp3Parser {
         format!("mp{} {} Hz{channels}{bit_rate}", layer(header.key), header.rate_hz)
     }
 
+    pub(crate) fn is_in_tag(&self) -> bool {
+        self.0.is_in_tag()
+    }
+
     pub(crate) fn skipped_bytes(&self) -> u64 {
         self.0.skipped_bytes()
     }

@@ -2,6 +2,7 @@
 
 mod chain;
 mod codec;
+mod comments;
 mod crc;
 mod modes;
 mod page;
@@ -17,12 +18,16 @@ use crate::{Cut, FrameKind};
 
 pub(crate) use chain::{STREAMS_MAX, Stream, streams};
 pub(crate) use codec::Codec;
+pub(crate) use comments::title_of;
 pub(crate) use page::{Marks, Page, packet_heads, pages};
 
 use page::{Found, find};
 
-/// A chain's headers: Vorbis' are 4 KiB, FLAC's have cover art of some hundred KiB. What is larger is no live stream.
-const HEADER_BYTES_MAX: usize = 1024 * 1024;
+/// A chain's headers: Vorbis' are 4 KiB, and a cover of a megabyte takes 1.4 in a comment. Larger ones are made anew without
+/// their pictures: each listener has to load them before the first sound.
+const HEADER_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// No picture is larger (FLAC's bound): headers that go on beyond it are junk.
+const LEFT_OUT_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Pages (of at most 64 KiB) that are held until the packets are whole that span them: a key frame of video of 1 MiB.
 const HELD_PAGES_MAX: usize = 64;
 const HELD_BYTES_MAX: usize = 1024 * 1024;
@@ -33,6 +38,8 @@ pub(crate) struct OggParser {
     buffer: BytesMut,
     skipped: u64,
     state: State,
+    /// Bytes of the chain's headers beyond their bound.
+    left_out: usize,
     title: Option<String>,
     title_changed: bool,
 }
@@ -179,6 +186,7 @@ impl OggParser {
             State::Audio(audio) => audio.held_bytes,
         };
         self.skipped += held as u64;
+        self.left_out = 0;
     }
 
     fn page(&mut self, page: Page, cuts: &mut Vec<Cut>) {
@@ -199,8 +207,14 @@ impl OggParser {
                     self.skipped += len as u64;
                     return;
                 };
-                let good = stream.take(&page).is_ok() && data.len() + len <= HEADER_BYTES_MAX;
-                data.extend_from_slice(&page.data);
+                let good = stream.take(&page).is_ok();
+                if data.len() <= HEADER_BYTES_MAX {
+                    data.extend_from_slice(&page.data);
+                } else if self.left_out > LEFT_OUT_BYTES_MAX {
+                    self.skipped += len as u64;
+                } else {
+                    self.left_out += len;
+                }
                 if !good {
                     self.leave();
                 } else if streams.iter().all(Stream::complete) {
@@ -238,8 +252,19 @@ impl OggParser {
     /// The headers are complete: they become a frame, and the chain's audio begins.
     fn complete(&mut self, cuts: &mut Vec<Cut>) {
         let State::Headers { streams, data, .. } = std::mem::take(&mut self.state) else { return };
-        cuts.push(Cut { kind: FrameKind::Header, duration_us: 0, data: data.freeze() });
-        let title = streams.iter().find_map(Stream::title);
+        let (title, len) = (streams.iter().find_map(Stream::title), data.len());
+        let data = match &streams[..] {
+            _ if len <= HEADER_BYTES_MAX => Some(data.freeze()),
+            [only] => {
+                only.retitled(title.as_deref().unwrap_or_default(), only.serial).map(|pages| pages.concat().into())
+            }
+            _ => None,
+        };
+        let Some(data) = data else {
+            self.skipped += len as u64;
+            return;
+        };
+        cuts.push(Cut { kind: FrameKind::Header, duration_us: 0, data });
         self.title_changed |= title != self.title;
         self.title = title;
         self.state = State::Audio(Audio::new(streams));

@@ -17,6 +17,7 @@ use crate::{
     Cut, Frame, FrameKind, MountLog,
     ogg::{Page, Stream, pages, streams},
     splice::Joint,
+    text::on_one_line,
 };
 
 use lane::Lane;
@@ -34,19 +35,25 @@ pub(crate) struct OggSplice {
     used: VecDeque<u32>,
     /// Whether a chain that only brings other comments within the epoch is passed on.
     titles: bool,
+    /// The title that listeners have in the chain in force.
+    title: String,
+    /// One that came from outside, until the next place where a chain can begin.
+    next_title: Option<String>,
 }
 
 impl OggSplice {
     /// For an epoch after what the log holds; `joint` says what is known from the content types.
     pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
-        let mut splice = Self { before: joint, joint: None, lanes: Vec::new(), used: VecDeque::new(), titles: true };
+        let mut splice = Self { before: joint, titles: true, ..Self::of_one_chain() };
         let header = log.newest().and_then(|newest| log.header_for(newest));
         let headers = log.frames().filter(|frame| frame.kind == FrameKind::Header);
         for stream in headers.chain(header.iter()).flat_map(|frame| streams(&frame.data)) {
             splice.remember(stream.serial);
         }
         if let Some(header) = header.filter(|_| joint == Joint::Continued) {
-            splice.lanes = streams(&header.data).into_iter().map(Lane::in_log).collect();
+            let streams = streams(&header.data);
+            splice.title = streams.iter().find_map(Stream::title).unwrap_or_default();
+            splice.lanes = streams.into_iter().map(Lane::in_log).collect();
             let after = |frame: &&Frame| frame.position > header.position;
             let sound = |frame: &&Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
             for frame in log.frames().filter(after).filter(sound) {
@@ -58,7 +65,32 @@ impl OggSplice {
 
     /// For those who hear one chain only.
     pub(crate) fn of_one_chain() -> Self {
-        Self { before: Joint::First, joint: None, lanes: Vec::new(), used: VecDeque::new(), titles: false }
+        Self {
+            before: Joint::First,
+            joint: None,
+            lanes: Vec::new(),
+            used: VecDeque::new(),
+            titles: false,
+            title: String::new(),
+            next_title: None,
+        }
+    }
+
+    /// Has a chain with this title begin, unless the one in force says it by then.
+    pub(crate) fn set_title(&mut self, title: &str) {
+        self.next_title = Some(on_one_line(title));
+    }
+
+    /// The headers of that chain, if one is due.
+    fn retitle(&mut self) -> Option<Cut> {
+        let title = self.next_title.take().filter(|title| *title != self.title)?;
+        let sounds: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
+        let [only] = sounds[..] else { return None };
+        let serial = self.fresh(self.lanes[only].serial_out);
+        let pages = self.lanes[only].retitle(&title, serial)?;
+        self.remember(serial);
+        self.title = title;
+        Some(Cut { kind: FrameKind::Header, duration_us: 0, data: joined(pages) })
     }
 
     fn remember(&mut self, serial: u32) {
@@ -82,13 +114,14 @@ impl OggSplice {
         self.joint
     }
 
-    /// The frames that a cut becomes: one, or none for headers that are left out.
+    /// The frames that a cut becomes: one, none for headers that are left out, two where a title begins a chain.
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
         match cut.kind {
             FrameKind::Header => self.header(cut).into_iter().collect(),
             FrameKind::Join | FrameKind::Continue => {
+                let header = if cut.kind == FrameKind::Join { self.retitle() } else { None };
                 let data = self.rewrite(cut.data);
-                vec![Cut { data, ..cut }]
+                header.into_iter().chain([Cut { data, ..cut }]).collect()
             }
             FrameKind::Title => vec![cut],
         }
@@ -109,10 +142,15 @@ impl OggSplice {
             return None;
         }
         self.lanes.clear();
+        self.title = new.iter().find_map(Stream::title).unwrap_or_default();
         for stream in new {
             let serial = self.fresh(stream.serial);
             self.remember(serial);
             self.lanes.push(Lane::begin(stream, serial));
+        }
+        // Players stumble over a chain without sound: a title that is waiting takes the place of these headers' comments.
+        if let Some(header) = self.retitle() {
+            return Some(header);
         }
         let data = self.rewrite_header(cut.data);
         Some(Cut { data, ..cut })

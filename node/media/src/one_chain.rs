@@ -39,6 +39,7 @@ impl OneChain {
             }
             frames => frames,
         };
+        self.log.join_from(log.joins_from);
         for frame in frames.unwrap_or_default() {
             let Some(start) = log.epoch_start(frame.position.epoch) else { continue };
             self.begin(start, log, &frame);

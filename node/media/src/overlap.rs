@@ -173,6 +173,7 @@ fn pieces(container: Container, data: &Bytes) -> Vec<Bytes> {
             blocks.map(|block| data.slice_ref(&block[block.len().saturating_sub(BLOCK_END_BYTES)..])).collect()
         }
         // Cut anywhere.
+        Container::Flac => crate::flac::subframes(data).into_iter().collect(),
         Container::Bytes => Vec::new(),
     }
 }

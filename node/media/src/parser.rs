@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Container, Cut, adts::AdtsParser, mp3::Mp3Parser, ogg::OggParser, raw::RawParser, webm::WebmParser};
+use crate::{
+    Container, Cut, adts::AdtsParser, flac::FlacParser, mp3::Mp3Parser, ogg::OggParser, raw::RawParser,
+    webm::WebmParser,
+};
 
 #[cfg(test)]
 mod tests;
@@ -18,6 +21,7 @@ enum Inner {
     Adts(AdtsParser),
     Ogg(Box<OggParser>),
     Webm(Box<WebmParser>),
+    Flac(FlacParser),
     Raw(RawParser),
 }
 
@@ -30,6 +34,7 @@ impl Parser {
             Container::Adts => Inner::Adts(AdtsParser::default()),
             Container::Ogg => Inner::Ogg(Box::default()),
             Container::WebM => Inner::Webm(Box::default()),
+            Container::Flac => Inner::Flac(FlacParser::default()),
             Container::Bytes => Inner::Raw(RawParser),
         })
     }
@@ -47,6 +52,7 @@ impl Parser {
             Inner::Adts(parser) => parser.push(bytes),
             Inner::Ogg(parser) => parser.push(bytes),
             Inner::Webm(parser) => parser.push(bytes),
+            Inner::Flac(parser) => parser.push(bytes),
             Inner::Raw(parser) => parser.push(bytes),
         }
     }
@@ -58,6 +64,7 @@ impl Parser {
             Inner::Adts(parser) => parser.finish(),
             Inner::Ogg(parser) => parser.finish(),
             Inner::Webm(parser) => parser.finish(),
+            Inner::Flac(parser) => parser.finish(),
             Inner::Raw(parser) => parser.finish(),
         }
     }
@@ -70,6 +77,7 @@ impl Parser {
             Inner::Adts(parser) => parser.describe(),
             Inner::Ogg(parser) => parser.describe(),
             Inner::Webm(parser) => parser.describe(),
+            Inner::Flac(parser) => parser.describe(),
             Inner::Raw(_) => String::new(),
         }
     }
@@ -82,7 +90,18 @@ impl Parser {
             Inner::Adts(parser) => parser.skipped_bytes(),
             Inner::Ogg(parser) => parser.skipped_bytes(),
             Inner::Webm(parser) => parser.skipped_bytes(),
+            Inner::Flac(parser) => parser.skipped_bytes(),
             Inner::Raw(_) => 0,
+        }
+    }
+
+    /// Whether what is being passed over is a tag, after which sound is to be expected.
+    #[must_use]
+    pub fn is_in_tag(&self) -> bool {
+        match &self.0 {
+            Inner::Mp3(parser) => parser.is_in_tag(),
+            Inner::Adts(parser) => parser.is_in_tag(),
+            Inner::Ogg(_) | Inner::Webm(_) | Inner::Flac(_) | Inner::Raw(_) => false,
         }
     }
 
@@ -90,6 +109,7 @@ impl Parser {
     pub fn take_title(&mut self) -> Option<String> {
         match &mut self.0 {
             Inner::Ogg(parser) => parser.take_title(),
+            Inner::Flac(parser) => parser.take_title(),
             Inner::Mp3(_) | Inner::Adts(_) | Inner::Webm(_) | Inner::Raw(_) => None,
         }
     }

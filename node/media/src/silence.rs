@@ -36,7 +36,7 @@ impl Silence {
         let data = match container {
             Container::Mp3 => mp3(&last.data),
             Container::Adts => adts(&last.data),
-            Container::Ogg | Container::WebM | Container::Bytes => None,
+            Container::Ogg | Container::WebM | Container::Flac | Container::Bytes => None,
         }?;
         Some(Self(Kind::Same(Cut { kind: FrameKind::Join, duration_us: last.duration_us, data })))
     }

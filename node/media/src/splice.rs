@@ -8,15 +8,15 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Container, Cut, Frame, FrameKind, MountLog, Position, ogg_splice::OggSplice, text::start_of,
+    Container, Cut, Frame, FrameKind, MountLog, Position, Title,
+    flac::FlacSplice,
+    ogg_splice::OggSplice,
+    text::{TITLE_BYTES_MAX, start_of},
     webm_splice::WebmSplice,
 };
 
 #[cfg(test)]
 mod tests;
-
-/// A title that is longer is cut: no more fits into an ICY block (255 times 16 bytes).
-const TITLE_BYTES_MAX: usize = 4080;
 
 /// How an epoch joins what was before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +44,7 @@ enum Codec {
     Plain {
         joint: Joint,
     },
+    Flac(FlacSplice),
     Ogg(Box<OggSplice>),
     Webm(Box<WebmSplice>),
 }
@@ -62,6 +63,7 @@ impl Splicer {
         };
         let codec = match container {
             Container::Ogg => Codec::Ogg(Box::new(OggSplice::new(joint, log))),
+            Container::Flac => Codec::Flac(FlacSplice::new(joint, log)),
             Container::WebM => Codec::Webm(Box::new(WebmSplice::new(joint, log))),
             Container::Mp3 | Container::Adts | Container::Bytes => Codec::Plain { joint },
         };
@@ -81,6 +83,10 @@ impl Splicer {
                 let cuts = splice.push(cut);
                 (splice.joint(), cuts)
             }
+            Codec::Flac(splice) => {
+                let cuts = splice.push(cut).into_iter().collect();
+                (Some(splice.joint()), cuts)
+            }
             Codec::Webm(splice) => {
                 let cuts = splice.push(cut);
                 (splice.joint(), cuts)
@@ -90,8 +96,11 @@ impl Splicer {
         cuts.into_iter().map(|cut| self.number(cut.kind, cut.duration_us, cut.data)).collect()
     }
 
-    /// A title as the next frame.
+    /// A title as the next frame. In Ogg a chain with it follows, since players look for it nowhere else.
     pub fn title(&mut self, title: &str) -> Frame {
+        if let Codec::Ogg(splice) = &mut self.codec {
+            splice.set_title(Title::decode(title).text);
+        }
         self.number(FrameKind::Title, 0, Bytes::copy_from_slice(start_of(title, TITLE_BYTES_MAX).as_bytes()))
     }
 

@@ -18,7 +18,7 @@ const HELD_BYTES_MAX: usize = 8191 + 16;
 /// is a minute of a stream.
 const TAG_BYTES_MAX: usize = 1024 * 1024;
 /// An ID3v2 tag's header, and its footer.
-const TAG_HEADER_BYTES: usize = 10;
+pub(crate) const TAG_HEADER_BYTES: usize = 10;
 
 /// What a frame's header says.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,6 +92,10 @@ impl<C: Codec> FrameScanner<C> {
 
     pub(crate) fn finish(&mut self) -> Vec<Cut> {
         self.scan(true)
+    }
+
+    pub(crate) fn is_in_tag(&self) -> bool {
+        self.tag_left > 0
     }
 
     pub(crate) fn skipped_bytes(&self) -> u64 {
@@ -208,17 +212,19 @@ fn tag(rest: &[u8]) -> Step {
         return Step::Skip(1);
     }
     let Some(header) = rest.first_chunk::<TAG_HEADER_BYTES>() else { return Step::Wait };
-    let [_, _, _, version, revision, flags, size @ ..] = header;
+    Step::Skip(tag_bytes(header).filter(|bytes| *bytes <= TAG_BYTES_MAX).unwrap_or(1))
+}
+
+/// How long the ID3v2 tag is that begins so, if it is one.
+pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
+    let [b'I', b'D', b'3', version, revision, flags, size @ ..] = header else { return None };
     if !(2..=4).contains(version) || *revision == 0xff || flags & 0x0f != 0 || size.iter().any(|byte| byte & 0x80 != 0)
     {
-        return Step::Skip(1);
+        return None;
     }
     let size = size.iter().fold(0, |size, byte| size << 7 | usize::from(*byte));
     let footer = if flags & 0x10 != 0 { TAG_HEADER_BYTES } else { 0 };
-    match TAG_HEADER_BYTES + size + footer {
-        bytes if bytes > TAG_BYTES_MAX => Step::Skip(1),
-        bytes => Step::Skip(bytes),
-    }
+    Some(TAG_HEADER_BYTES + size + footer)
 }
 
 /// `stereo`, for [`Header::channels`].

@@ -1,5 +1,8 @@
 //! Titles and names as they come from people.
 
+/// A title that is longer is cut: no more fits into an ICY block (255 times 16 bytes).
+pub(crate) const TITLE_BYTES_MAX: usize = 4080;
+
 /// The start of a text, at most so many bytes, cut between two characters.
 pub(crate) fn start_of(text: &str, bytes_max: usize) -> &str {
     let mut end = text.len().min(bytes_max);

@@ -115,5 +115,5 @@ fn main() {
     let server = IcecastServer { admin: "", location: "", server_id: "autoradio", start_iso8601: "" };
     row("`/status-json.xsl`, once a second for all who ask", ms(quickest(|| icecast_status_json(&view, &server))));
     let page = icecast_status_json(&view, &server);
-    row("`/status-json.xsl`, for each who asks", ms(quickest(|| page.for_host("radio.example.org"))));
+    row("`/status-json.xsl`, for each who asks", ms(quickest(|| page.for_host("http", "radio.example.org"))));
 }

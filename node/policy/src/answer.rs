@@ -33,15 +33,17 @@ pub struct ListenerAnswer<'a> {
     pub mount: &'a Mount,
     /// Whether titles are in the stream, each [`METAINT_BYTES`].
     pub icy_metadata: bool,
+    /// The bit rate as measured, for where the source says none; 0 while it is unknown.
+    pub bitrate_bits_per_s: u64,
 }
 
 /// The head of a listener's answer. Always 200 and without a length, also to `Range: bytes=0-`: so does Icecast, and
 /// players expect it of a live stream. The same head answers HEAD.
 #[must_use]
 pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
-    let ListenerAnswer { date, content_type, ice, mount, icy_metadata } = *answer;
+    let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
     let mut out = format!(
-        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\nContent-Type: {}\r\n{}{}",
+        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\nContent-Type: {}\r\nAccept-Ranges: none\r\n{}{}",
         clean(date),
         clean(content_type),
         NOT_CACHED,
@@ -54,7 +56,7 @@ pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
             out.push_str(&format!("icy-{name}: {value}\r\n"));
         }
     };
-    icy("br", said("bitrate").map(str::to_owned).or_else(|| audio_info(ice, "bitrate")));
+    icy("br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()));
     icy("description", said("description").map(str::to_owned).or_else(|| set(&mount.description)));
     icy("genre", said("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
     icy("name", said("name").map(str::to_owned).or_else(|| set(&mount.title)));
@@ -76,6 +78,14 @@ const NOT_CACHED: &str = "Cache-Control: no-cache, no-store\r\nExpires: Mon, 26 
 /// sound, and plays clicks.
 const SHOWN_TO_SCRIPTS: &str = "Access-Control-Expose-Headers: icy-br, icy-description, icy-genre, icy-metaint, icy-name, \
                                 icy-pub, icy-url\r\n";
+
+/// A stream's bit rate: the number that its source says, else the measured one.
+pub(crate) fn bitrate_kbit_per_s(ice: &BTreeMap<String, String>, measured_bits_per_s: u64) -> Option<u64> {
+    let said = [ice.get("bitrate").cloned(), audio_info(ice, "bitrate")].into_iter().flatten();
+    said.filter_map(|said| said.parse().ok())
+        .chain([measured_bits_per_s.saturating_add(500) / 1_000])
+        .find(|rate| *rate > 0)
+}
 
 /// A number from `ice-audio-info` (`ice-bitrate=128;ice-channels=2`, with or without the prefix).
 fn audio_info(ice: &BTreeMap<String, String>, wanted: &str) -> Option<String> {
@@ -176,13 +186,10 @@ pub fn options(date: &str) -> Vec<u8> {
     whole(200, "OK", date, &extra, "text/plain; charset=utf-8", "", true)
 }
 
-/// Icecast's answer to a title that was taken, or was not (`return` is 1 then, too: so does Icecast).
+/// Icecast's answer to a title that was taken.
 #[must_use]
 pub fn metadata(message: &str, date: &str) -> Vec<u8> {
-    let message = quick_xml::escape::escape(bounded_text(message, MAX_VALUE_BYTES)).into_owned();
-    let body =
-        format!("<?xml version=\"1.0\"?>\n<iceresponse><message>{message}</message><return>1</return></iceresponse>\n");
-    whole(200, "OK", date, "", "text/xml; charset=utf-8", &body, true)
+    document(date, crate::panel::XML, &crate::panel::icecast::response(message, true), true)
 }
 
 /// What [`metadata`] says of a title that was taken.

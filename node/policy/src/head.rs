@@ -7,10 +7,10 @@ use base64::{
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
 
-use crate::target::to_text;
+use crate::charset::to_text;
 
 mod parse;
-pub use parse::parse_head;
+pub use parse::{parse_head, parse_head_in};
 
 /// The longest head that is read: hyper's and nginx's bound is near; encoders send under 1 KiB.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024;
@@ -110,6 +110,12 @@ impl RequestHead {
         self.header("icy-metadata").is_some_and(|v| v.parse::<u32>().is_ok_and(|n| n > 0))
     }
 
+    /// How many bytes of sound a source sends between two titles, where it sends them so.
+    #[must_use]
+    pub fn metaint_bytes(&self) -> Option<usize> {
+        self.header("icy-metaint").and_then(|v| v.parse().ok()).filter(|bytes| *bytes > 0)
+    }
+
     /// Whether the client waits for `100 Continue` before it sends its body.
     #[must_use]
     pub fn expects_continue(&self) -> bool {
@@ -192,7 +198,9 @@ pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for prefix in ["ice-", "icy-"] {
         for (name, value) in headers {
-            let Some(name) = name.strip_prefix(prefix).filter(|n| !n.is_empty() && *n != "metadata") else {
+            let Some(name) =
+                name.strip_prefix(prefix).filter(|n| !n.is_empty() && !["metadata", "metaint"].contains(n))
+            else {
                 continue;
             };
             let name = match name {

@@ -96,6 +96,9 @@ pub fn health(view: &ClusterView) -> Health {
         (true, true) => HealthWord::Healthy,
         (true, false) => HealthWord::Degraded,
     };
+    // After the word: an encoder that is set up wrongly is no fault of the cluster's.
+    let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
+    problems.extend(view.catalog.mounts.keys().filter_map(refused));
     Health { word, problems, survival }
 }
 

@@ -1,7 +1,9 @@
 //! Pure decisions: balance, DNS answers, request heads, generated configuration, membership.
 
+pub mod alias;
 pub mod answer;
 pub mod balance;
+pub mod charset;
 pub mod chronicle;
 pub mod chunked;
 pub mod clocks;
@@ -15,6 +17,7 @@ mod example;
 pub mod fallback;
 pub mod fitness;
 pub mod followers;
+pub mod forwarded;
 pub mod head;
 pub mod health;
 pub mod host;
@@ -25,6 +28,8 @@ pub mod leases;
 pub mod load_change;
 pub mod logs;
 pub mod membership;
+pub mod panel;
+pub mod proxy_protocol;
 pub mod reach;
 pub mod relay;
 pub mod route;

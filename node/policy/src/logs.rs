@@ -26,6 +26,14 @@ impl<'a> Logs<'a> {
         Self(by_mount)
     }
 
+    /// Those of some mounts of a view, without a look at the others.
+    #[must_use]
+    pub fn of_these(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
+        let living = || view.loads.iter().filter(|(id, _)| is_alive(view, **id));
+        let held = |mount| living().filter_map(|(id, heard)| Some((*id, heard.load.mounts.get(mount)?))).collect();
+        Self(mounts.iter().map(|mount| (mount, held(mount))).collect())
+    }
+
     /// Those of one mount, by node.
     #[must_use]
     pub fn of_mount(&self, mount: &MountName) -> &[Held<'a>] {

@@ -37,6 +37,15 @@ pub enum PlaylistKind {
     Xspf,
 }
 
+/// A title from outside. Both texts are without control characters, and at most [`MAX_TITLE_BYTES`] long.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewTitle {
+    /// `song`, or `artist - title`.
+    pub text: String,
+    /// A page or a cover; empty for none.
+    pub url: String,
+}
+
 /// What a request is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Route {
@@ -69,8 +78,8 @@ pub enum Route {
     Metadata {
         /// The mount.
         mount: MountName,
-        /// The title: `song`, or `artist - title`. Without control characters, at most [`MAX_TITLE_BYTES`].
-        title: String,
+        /// `None` where the request has neither `song` nor `title`: that changes nothing.
+        title: Option<NewTitle>,
         /// The password of `pass=` (Shoutcast's `/admin.cgi`), where there is one.
         password: Option<String>,
     },
@@ -125,10 +134,11 @@ fn source(path: &str) -> Route {
 fn get(head: &RequestHead, head_only: bool) -> Route {
     match head.path.as_str() {
         "/admin/!POKE" => return Route::Poke,
+        "/admin.cgi" if head.parameter("mode") != Some("updinfo") => return Route::Http,
         "/admin/metadata" | "/admin/metadata.xsl" | "/admin.cgi" => return metadata(head),
         _ => {}
     }
-    let (path, passthrough) = strip_stream(strip_semicolon(&head.path));
+    let (path, passthrough) = strip_stream(&head.path);
     if is_own(path) {
         return if passthrough { bad(404, "the file you requested could not be found") } else { Route::Http };
     }
@@ -155,7 +165,9 @@ fn metadata(head: &RequestHead) -> Route {
         (None, Some(artist), Some(title)) => format!("{artist} - {title}"),
         (None, one, other) => one.or(other).unwrap_or_default().to_owned(),
     };
-    let title = bounded_text(&title, MAX_TITLE_BYTES);
+    let url = named("url").filter(|url| url.len() <= MAX_TITLE_BYTES).unwrap_or_default();
+    let title = NewTitle { text: bounded_text(&title, MAX_TITLE_BYTES), url: bounded_text(url, MAX_TITLE_BYTES) };
+    let title = head.parameter("song").or(head.parameter("title")).map(|_| title);
     Route::Metadata { mount, title, password: head.parameter("pass").map(str::to_owned) }
 }
 
@@ -164,14 +176,6 @@ fn strip_stream(path: &str) -> (&str, bool) {
     match path.strip_prefix(STREAM_PREFIX) {
         Some(rest) if rest.starts_with('/') => (rest, true),
         _ => (path, false),
-    }
-}
-
-/// Cuts SHOUTcast's `/;` and `/;stream.mp3` off, which old links and directories have.
-fn strip_semicolon(path: &str) -> &str {
-    match path.rsplit_once("/;") {
-        Some((mount, name)) if !mount.is_empty() && !name.contains('/') => mount,
-        _ => path,
     }
 }
 

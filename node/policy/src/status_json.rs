@@ -93,7 +93,7 @@ pub struct NodeStatus {
 pub struct MountStatus {
     /// Its name.
     pub name: String,
-    /// `on_air` (frames come in), `held` (a node keeps its log and waits for the source) or `silent`.
+    /// `on_air` (frames come in), `held` (a source is connected, or listeners wait for one) or `silent`.
     pub state: &'static str,
     /// The node that has the source.
     pub origin: Option<String>,
@@ -111,6 +111,9 @@ pub struct MountStatus {
     pub listeners: u64,
     /// The title now.
     pub title: String,
+    /// Why its last source was refused, if that was lately.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
     /// The nodes that hold its log.
     pub holders: Vec<String>,
 }
@@ -179,7 +182,7 @@ pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<St
     to.iter().map(|id| node_label(view, *id)).collect()
 }
 
-fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName) -> MountStatus {
+pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName) -> MountStatus {
     let claim = view.catalog.origins.get(mount);
     let held = || logs.of_mount(mount).iter().copied();
     // The origin knows best; else whoever has most.
@@ -187,9 +190,10 @@ fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName) -> Mount
     let best = at_origin.or_else(|| held().map(|(_, log)| log).max_by_key(|log| (log.epoch, log.seq)));
     let state = match (claim, best) {
         (Some(_), Some(log)) if log.live => "on_air",
-        (_, Some(_)) | (Some(_), None) => "held",
-        (None, None) => "silent",
+        (None, _) if held().all(|(_, log)| log.listeners == 0) => "silent",
+        _ => "held",
     };
+    let best = best.filter(|_| state != "silent");
     let source = claim.map(|c| format!("{} {}", c.origin.source, c.origin.user_agent).trim().to_owned());
     MountStatus {
         name: mount.to_string(),
@@ -202,6 +206,7 @@ fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName) -> Mount
         bitrate_bits_per_s: best.map(|l| l.bitrate_bits_per_s).unwrap_or_default(),
         listeners: held().map(|(_, log)| u64::from(log.listeners)).sum(),
         title: best.map(|l| l.title.clone()).unwrap_or_default(),
+        refused: view.refused(mount).cloned(),
         holders: held().map(|(id, _)| node_label(view, id)).collect(),
     }
 }
@@ -234,8 +239,8 @@ impl IcecastStatus {
     /// The page for who calls the server `host` (with its port, where it has one): letters, digits, and what else is in
     /// addresses.
     #[must_use]
-    pub fn for_host(&self, host: &str) -> String {
-        self.0.replace(HOST_IN_JSON, host)
+    pub fn for_host(&self, scheme: &str, host: &str) -> String {
+        self.0.replace(&format!("http://{HOST_IN_JSON}"), &format!("{scheme}://{host}")).replace(HOST_IN_JSON, host)
     }
 }
 
@@ -250,7 +255,7 @@ pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> Ic
         .iter()
         .filter_map(|(name, mount)| {
             let status = mount_status(view, &logs, name);
-            (status.state != "silent").then(|| icecast_source(view, name, mount, &status))
+            view.catalog.origins.contains_key(name).then(|| icecast_source(view, name, mount, &status))
         })
         .collect();
     let mut stats = Map::new();
@@ -285,7 +290,7 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
     put("server_url", said("url").or_else(|| mount.url.clone()));
     put("title", Some(status.title.clone()).filter(|t| !t.is_empty()));
     out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
-    out.insert("bitrate".into(), json!(status.bitrate_bits_per_s / 1000));
+    out.insert("bitrate".into(), json!(status.bitrate_bits_per_s.saturating_add(500) / 1000));
     out.insert("listeners".into(), json!(status.listeners));
     // Icecast's own template ends each source with it; some programs look for it.
     out.insert("dummy".into(), Value::Null);

@@ -10,6 +10,8 @@ pub const HOLDER_SILENT_MS: u64 = 3_000;
 pub const ASKED_MIN_MS: u64 = 1_000;
 /// A source that sent nothing for so long has stalled: encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
+/// Lossless silence takes no room, and fills an Ogg page in 27 s.
+const LOSSLESS_STALLED_MS: u64 = 30_000;
 
 /// What the holder said when it was asked about the mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,8 +38,13 @@ pub enum HolderAnswer {
 /// then, which nobody has said goodbye on. Encoders take "in use" as final, so that it waits for what comes of that.
 #[must_use]
 pub fn may_be_back(holder: &Origin, newcomer: &Origin) -> bool {
-    // Who does not say what he is may be anybody.
-    !newcomer.user_agent.is_empty() && (&holder.source, &holder.user_agent) == (&newcomer.source, &newcomer.user_agent)
+    (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
+}
+
+/// How long a source of this codec has to send nothing before a newcomer gets its mount, in milliseconds.
+#[must_use]
+pub fn stalled_ms(codec: &str, may_be_back: bool) -> u64 {
+    if codec.contains("flac") && !may_be_back { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
 }
 
 /// For how long a node has to leave questions without an answer until it is taken for dead, by how long ago its last report came
@@ -143,7 +150,8 @@ mod tests {
         assert!(may_be_back(&holder, &holder));
         assert!(!may_be_back(&holder, &origin("192.0.2.8", "butt 1.47")));
         assert!(!may_be_back(&holder, &origin("192.0.2.7", "Mixxx")));
-        assert!(!may_be_back(&origin("192.0.2.7", ""), &origin("192.0.2.7", "")));
+        assert!(may_be_back(&origin("192.0.2.7", ""), &origin("192.0.2.7", "")));
+        assert!(!may_be_back(&holder, &Origin { dj: "anna".into(), ..holder.clone() }));
         let answered = |source_idle_ms| HolderAnswer::Answered { has_source: true, source_idle_ms, epoch: 17 };
         assert!(is_mute(answered(900), 0) && is_mute(answered(1_400), 500));
         assert!(!is_mute(answered(20), 100), "it lives, and is another");

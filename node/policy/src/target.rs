@@ -1,6 +1,8 @@
 //! Request targets: the path and the query of a request line, decoded.
 
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1251, WINDOWS_1252};
+use encoding_rs::Encoding;
+
+use crate::charset::{self, to_text};
 
 /// Most parameters that are read from a query; metadata needs at most six, the rest is noise or an attack.
 pub const MAX_QUERY_PARAMETERS: usize = 64;
@@ -16,7 +18,7 @@ pub(crate) struct Target {
 ///
 /// # Errors
 /// What is wrong, as a short sentence for the client.
-pub(crate) fn parse_target(raw: &[u8]) -> Result<Target, &'static str> {
+pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Result<Target, &'static str> {
     if raw == b"*" {
         return Ok(Target { path: "*".into(), query: Vec::new() });
     }
@@ -32,7 +34,7 @@ pub(crate) fn parse_target(raw: &[u8]) -> Result<Target, &'static str> {
     if path.chars().any(char::is_control) {
         return Err("the path has control characters");
     }
-    Ok(Target { path, query: parse_query(query) })
+    Ok(Target { path, query: parse_query(query, usual) })
 }
 
 /// Cuts `http://host` off, if it is there (RFC 9112 §3.2.2: servers must take the absolute form).
@@ -81,7 +83,7 @@ fn hex(digit: u8) -> Option<u8> {
 
 /// Splits a query at `&`, undoes `+` and `%XX`. A broken `%` stays as it is: titles with a bare per cent sign come
 /// from encoders that do not escape. The parameter `charset` decides how bytes that are not UTF-8 are read.
-fn parse_query(raw: &[u8]) -> Vec<(String, String)> {
+fn parse_query(raw: &[u8], usual: Option<&'static Encoding>) -> Vec<(String, String)> {
     let pairs: Vec<(Vec<u8>, Vec<u8>)> = raw
         .split(|b| *b == b'&')
         .filter(|piece| !piece.is_empty())
@@ -92,8 +94,16 @@ fn parse_query(raw: &[u8]) -> Vec<(String, String)> {
             (decode_form(name), decode_form(value.get(1..).unwrap_or_default()))
         })
         .collect();
-    let charset = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| Encoding::for_label(value));
-    pairs.into_iter().map(|(name, value)| (to_text(&name, None), to_text(&value, charset))).collect()
+    let said = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::named(value));
+    let is_title = |name: &[u8]| matches!(name, b"song" | b"artist" | b"title");
+    // Artist and title together tell more of their charset than each alone.
+    let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
+    let of_title = charset::of(&words.join(&b' '), said, usual);
+    let text = |name, value| match is_title(name) {
+        true => of_title.decode_with_bom_removal(value).0.into_owned(),
+        false => to_text(value, usual),
+    };
+    pairs.iter().map(|(name, value)| (to_text(name, None), text(name, value))).collect()
 }
 
 fn decode_form(raw: &[u8]) -> Vec<u8> {
@@ -110,31 +120,12 @@ fn decode_form(raw: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Bytes of a client as text: in the charset that it names; else UTF-8 where it is that, and where not, what old encoders most
-/// likely mean.
-pub(crate) fn to_text(bytes: &[u8], charset: Option<&'static Encoding>) -> String {
-    if let Some(charset) = charset.filter(|charset| *charset != UTF_8) {
-        return charset.decode_without_bom_handling(bytes).0.into_owned();
-    }
-    match std::str::from_utf8(bytes) {
-        Ok(text) => text.to_owned(),
-        Err(_) => guess(bytes).decode_without_bom_handling(bytes).0.into_owned(),
-    }
-}
-
-/// In Western words most letters are ASCII's; where most are not, it is Cyrillic on Windows, whose automation says nothing of it.
-fn guess(bytes: &[u8]) -> &'static Encoding {
-    let count = |is: fn(&u8) -> bool| bytes.iter().filter(|byte| is(byte)).count();
-    let (ascii, others) = (count(u8::is_ascii_alphabetic), count(|byte| *byte >= 0xc0));
-    if others > ascii.max(1) { WINDOWS_1251 } else { WINDOWS_1252 }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn ok(raw: &str) -> (String, Vec<(String, String)>) {
-        let target = parse_target(raw.as_bytes()).unwrap();
+        let target = parse_target(raw.as_bytes(), None).unwrap();
         (target.path, target.query)
     }
 
@@ -147,7 +138,7 @@ mod tests {
         assert_eq!(ok("/caf%C3%A9.mp3").0, "/café.mp3");
         let query = vec![("song".to_owned(), "A+B & 100% é".to_owned()), ("mode".into(), "updinfo".into())];
         assert_eq!(ok("/a?song=A%2BB+%26+100%+%E9&&mode=updinfo").1, query);
-        assert_eq!(ok("/a?charset=ISO-8859-1&song=%C3%A9").1[1].1, "Ã©");
+        assert_eq!(ok("/a?charset=ISO-8859-1&song=%C3%A9").1[1].1, "é", "UTF-8 is tried first");
         assert_eq!(ok("/a?charset=KOI8-R&song=%ee%cf%cb%d4%c0%d2%ce").1[1].1, "Ноктюрн");
         assert_eq!(ok("/a?charset=utf-8&song=%d0%9d%d0%be").1[1].1, "Но");
         assert_eq!(ok("/a?song=%cd%ee%ea%f2%fe%f0%ed").1[0].1, "Ноктюрн", "and nobody says so");
@@ -159,7 +150,7 @@ mod tests {
     fn bad_targets_are_refused() {
         for raw in [&b""[..], b"live", b"/a%", b"/a%2", b"/a%zz", b"/%ff", b"/a%00", b"/a%0d%0a", b"ftp://x/", b"x:80"]
         {
-            assert!(parse_target(raw).is_err(), "{raw:?}");
+            assert!(parse_target(raw, None).is_err(), "{raw:?}");
         }
     }
 
@@ -172,8 +163,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn never_panics(raw in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
-            let _ = parse_target(&raw);
-            let _ = parse_query(&raw);
+            let _ = parse_target(&raw, None);
+            let _ = parse_query(&raw, None);
         }
     }
 }

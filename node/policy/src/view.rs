@@ -43,6 +43,14 @@ impl ClusterView {
         Some(own.map_or(self.settings.hold, |ms| Duration::from_millis(ms.into())))
     }
 
+    /// Why the mount's last source was refused, if that was lately.
+    #[must_use]
+    pub fn refused(&self, mount: &MountName) -> Option<&String> {
+        self.loads
+            .iter()
+            .find_map(|(id, heard)| heard.load.refused.get(mount).filter(|_| crate::fitness::is_alive(self, *id)))
+    }
+
     /// The sets of voters of which each must have a majority.
     pub fn voters_by_set(&self) -> impl Iterator<Item = &[NodeId]> {
         let one = self.voter_sets.is_empty().then_some(self.voters.as_slice());
@@ -96,6 +104,9 @@ pub struct Load {
     pub mount_problems: Vec<String>,
     /// Whether its Icecast takes sources: proxying is off there.
     pub icecast_takes_sources: bool,
+    /// Why it lately refused what sources of these mounts sent.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused: BTreeMap<MountName, String>,
     /// What it can do for transcoding mounts.
     pub transcoder: TranscoderLoad,
     /// Each mount that this node holds a log of.

@@ -7,6 +7,7 @@ mod error;
 mod files;
 mod mounts;
 mod ops;
+mod panel;
 mod people;
 mod replies;
 mod roles;
@@ -17,6 +18,7 @@ mod trust;
 pub(crate) use absent::ready;
 pub use absent::{Absent, Presence};
 pub(crate) use error::from_raft;
+pub(crate) use panel::panels;
 
 use autoradio_proto::admin::{admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer};
 use tokio::sync::watch;

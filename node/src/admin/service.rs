@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_policy::{ClusterView, fallback, logs::Logs, relay, transcode};
+use autoradio_policy::{ClusterView, alias, fallback, logs::Logs, relay, transcode};
 use autoradio_proto::admin::{
     CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
     DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
@@ -66,7 +66,7 @@ impl AdminService {
 }
 
 /// The view with the catalog as applied here: the published one may lag a change just made by a moment.
-fn view_now(context: &Context) -> ClusterView {
+pub(super) fn view_now(context: &Context) -> ClusterView {
     let catalog = context.raft.catalog();
     ClusterView { catalog, settings: context.raft.settings(), ..(*context.view.now()).clone() }
 }
@@ -123,6 +123,7 @@ impl Admin for AdminService {
         self.may_reach(&asker, mount.relay.as_ref().is_some_and(|relay| relay.allow_private)).await?;
         relay::check_relay(&view_now(&context).catalog, &mount).map_err(Status::invalid_argument)?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
+        alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         let (password, password_hash) = password::make()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
@@ -146,6 +147,7 @@ impl Admin for AdminService {
                 mount.check_programme()?;
             }
             settings::apply(mount, settings.clone())?;
+            alias::check_sid(&context.raft.catalog(), &name, mount)?;
             if settings.relay.is_some() {
                 relay::check_relay(&view_now(&context).catalog, mount)?;
             }

@@ -32,6 +32,7 @@ pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), St
         check_text(name, text.as_deref().unwrap_or_default())?;
     }
     let fallback = settings.fallback.iter().map(|text| text.parse()).collect::<Result<Vec<Fallback>, _>>()?;
+    let charset = settings.charset.as_deref().map(autoradio_policy::charset::canonical).transpose()?;
     let relay = settings.relay.map(relay);
     let transcode = settings.transcode.map(transcode).transpose()?;
     let changed = Mount {
@@ -50,6 +51,10 @@ pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), St
     mount.burst_ms = settings.burst_ms.or(mount.burst_ms);
     mount.hold_ms = settings.hold_ms.or(mount.hold_ms);
     mount.max_listeners = settings.max_listeners.or(mount.max_listeners);
+    mount.charset = charset.or(mount.charset.take());
+    mount.source_timeout_ms = settings.source_timeout_ms.or(mount.source_timeout_ms);
+    mount.chain = settings.chain.or(mount.chain);
+    mount.sid = settings.sid.or(mount.sid);
     mount.public = settings.public.unwrap_or(mount.public);
     mount.title = settings.title.or(mount.title.take());
     mount.description = settings.description.or(mount.description.take());
@@ -64,6 +69,10 @@ pub(super) fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
         "burst" | "burst_ms" => mount.burst_ms = None,
         "hold" | "hold_ms" => mount.hold_ms = None,
         "max_listeners" | "max-listeners" => mount.max_listeners = None,
+        "charset" => mount.charset = None,
+        "source_timeout" | "source-timeout" => mount.source_timeout_ms = None,
+        "chain" => mount.chain = None,
+        "sid" => mount.sid = None,
         "public" => mount.public = false,
         "title" => mount.title = None,
         "description" => mount.description = None,
@@ -76,7 +85,7 @@ pub(super) fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
         other => {
             return Err(format!(
                 "there is no setting {other:?}; there are burst, hold, max_listeners, public, title, description, \
-                 genre, url, fallback, fallback_after, silence_after and relay"
+                 genre, url, charset, source_timeout, chain, sid, fallback, fallback_after, silence_after and relay"
             ));
         }
     }
@@ -112,6 +121,10 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
         burst_ms: mount.burst_ms,
         hold_ms: mount.hold_ms,
         max_listeners: mount.max_listeners,
+        charset: mount.charset.clone(),
+        source_timeout_ms: mount.source_timeout_ms,
+        chain: mount.chain,
+        sid: mount.sid,
         public: Some(mount.public),
         title: mount.title.clone(),
         description: mount.description.clone(),

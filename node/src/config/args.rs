@@ -161,6 +161,9 @@ pub struct Options {
     // Policy takes 0 for "not known", so it would be given listeners that it refuses.
     #[arg(long, default_value_t = DEFAULT_MAX_CLIENTS, value_parser = clap::value_parser!(u32).range(1..))]
     pub max_clients: u32,
+    /// Reverse proxies whose word on their clients counts (X-Forwarded-*, Forwarded, PROXY protocol): addresses or networks.
+    #[arg(long, value_delimiter = ',')]
+    pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
     /// Bandwidth of this node in Mbit/s.
     #[arg(long, default_value_t = 100)]
     pub bwlimit: u32,

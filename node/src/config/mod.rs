@@ -83,6 +83,8 @@ pub struct Config {
     pub public_ips: Vec<IpAddr>,
     /// At most so many listeners (1,000), or fewer where the system grants fewer open files.
     pub max_clients: u32,
+    /// Reverse proxies whose word on their clients counts.
+    pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
     /// How many connections of each kind there may be.
     pub places: Places,
     /// Bandwidth in Mbit/s (100).
@@ -113,6 +115,7 @@ impl Config {
             icecast_listen: self.icecast_listen,
             liquidsoap: self.liquidsoap.clone(),
             max_clients: self.max_clients,
+            trusted_proxies: self.trusted_proxies.clone(),
             places: self.places,
         }
     }

@@ -77,6 +77,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         admin_socket: (options.admin_socket != Path::new("none")).then(|| options.admin_socket.clone()),
         public_ips,
         max_clients: places.listeners,
+        trusted_proxies: options.trusted_proxies.clone(),
         places,
         bwlimit_mbit_per_s: options.bwlimit,
         heartbeat: autoradio_store::Options::HEARTBEAT,

@@ -26,6 +26,7 @@ pub(crate) fn config() -> Config {
         admin_socket: None,
         public_ips: Vec::new(),
         max_clients: 1_000,
+        trusted_proxies: vec![],
         places: Default::default(),
         bwlimit_mbit_per_s: 100,
         heartbeat: Duration::from_millis(250),

@@ -29,8 +29,13 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
     context.lasting.finish("the keeper of each night's snapshot", context.etcd.clone(), |etcd, _| {
         backup::keep_nightly(etcd.clone())
     });
-    autoradio_air::start(air, front, status::router(context.clone()), saved)
-        .map_err(|error| failed("Icecast", &error))?;
+    autoradio_air::start(
+        air,
+        front,
+        status::router(context.clone()).merge(crate::admin::panels(context.clone())),
+        saved,
+    )
+    .map_err(|error| failed("Icecast", &error))?;
     Ok(())
 }
 

@@ -93,6 +93,7 @@ impl Seat {
             admin_socket: None,
             public_ips: vec![[127, 0, 0, 1].into()],
             max_clients: 1_000,
+            trusted_proxies: vec![],
             places: Places::default(),
             bwlimit_mbit_per_s: 100,
             heartbeat: autoradio_store::Options::HEARTBEAT,

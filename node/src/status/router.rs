@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_policy::{
     ClusterView, fitness,
+    forwarded::Client,
     status_json::{IcecastServer, IcecastStatus, icecast_status_json, status},
 };
 use axum::{
@@ -177,7 +178,8 @@ async fn not_found() -> Response {
 
 /// Icecast's form, with the cluster's totals; players' web pages on other sites read it.
 async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response {
-    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).filter(|host| is_host(host));
+    let client = request.extensions().get::<Client>();
+    let (scheme, host) = client.map_or(("http", None), |client| (client.scheme(), client.host.as_deref()));
     let (view, started_at) = (pages.view.now(), pages.metrics.life.started_at());
     let settings = view.settings.clone();
     let host = host.or(settings.domain()).unwrap_or("localhost");
@@ -194,12 +196,7 @@ async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response 
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let headers = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"), (header::CONTENT_TYPE, "application/json")];
-    (headers, status.for_host(host)).into_response()
-}
-
-/// A `Host` header is repeated only where it is one.
-fn is_host(host: &str) -> bool {
-    !host.is_empty() && host.len() <= 255 && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:[]_".contains(&b))
+    (headers, status.for_host(scheme, host)).into_response()
 }
 
 #[cfg(test)]

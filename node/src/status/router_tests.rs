@@ -20,7 +20,8 @@ fn pages() -> Pages {
 }
 
 async fn get_from(pages: &Pages, path: &str) -> (StatusCode, axum::http::HeaderMap, String) {
-    let request = Request::builder().uri(path).header("host", "radio.test:8000").body(Body::empty()).unwrap();
+    let client = Client { host: Some("radio.test:8000".into()), ..Client::at(([192, 0, 2, 1], 9).into()) };
+    let request = Request::builder().uri(path).extension(client).body(Body::empty()).unwrap();
     let response = routes(pages.clone()).oneshot(request).await.unwrap();
     let (status, headers) = (response.status(), response.headers().clone());
     let body = response.into_body().collect().await.unwrap().to_bytes();
@@ -71,9 +72,6 @@ async fn icecasts_form_may_be_read_from_other_sites() {
     let source = &json["icestats"]["source"];
     assert_eq!(source["listeners"], 10, "{json}");
     assert_eq!(source["listenurl"], "http://radio.test:8000/live.ogg");
-    for bad in ["", "a b", "a/b", "\"", "<x>"] {
-        assert!(!is_host(bad), "{bad}");
-    }
 }
 
 #[tokio::test]

@@ -14,8 +14,11 @@ use tokio::{
 use crate::support::{Cluster, LIMIT, eventually};
 
 mod crowd;
+mod encoders;
 mod lifecycle;
+mod panels;
 mod passwords;
+mod players;
 mod relay;
 mod reporting;
 
@@ -84,6 +87,22 @@ async fn source(context: &Context, mounted: &Mounted, mount: &str, more: &str) -
     stream
 }
 
+/// A frame of MP3 at 128 kbit/s and 44.1 kHz (26 ms) that ends in this text.
+fn mp3(mark: &str) -> Vec<u8> {
+    [&[0xff, 0xfb, 0x90, 0xc4][..], &vec![0; 413 - mark.len()], mark.as_bytes()].concat()
+}
+
+/// The whole answer to a GET with the mount's password.
+async fn ask_as(context: &Context, mounted: &Mounted, target: &str) -> String {
+    ask(context, &format!("GET {target} HTTP/1.0\r\nAuthorization: {}\r\n\r\n", mounted.login)).await
+}
+
+/// Waits until a page has this text.
+async fn page_says(context: &Context, mounted: &Mounted, target: &str, text: &str) {
+    let has = async || ask_as(context, mounted, target).await.contains(text).then_some(());
+    eventually(&format!("{target} says {text}"), has).await;
+}
+
 async fn listener(context: &Context, mount: &str, more: &str) -> (TcpStream, String) {
     let mut stream = send(context, &format!("GET {mount} HTTP/1.0\r\n{more}\r\n")).await;
     let head = head_of(&mut stream).await;
@@ -125,7 +144,6 @@ async fn each_refusal_has_its_status() {
         ("SOURCE /live HTTP/1.0\r\nContent-Length: 0\r\n\r\n".to_owned(), "401"),
         (put("/unknown", &mounted.login), "404"),
         (put("/status.json", &mounted.login), "403"),
-        (put("/live", &mounted.login).replace("Content-Type: audio/mpeg\r\n", ""), "403"),
         ("GET /unknown HTTP/1.0\r\n\r\n".to_owned(), "404"),
         ("GET /live HTTP/1.0\r\n\r\n".to_owned(), "404"),
         ("GET /admin/!POKE HTTP/1.1\r\nHost: a\r\n\r\n".to_owned(), "400"),
@@ -143,7 +161,7 @@ async fn each_refusal_has_its_status() {
     .await;
     let silent = ask(context, "GET /live HTTP/1.0\r\n\r\n").await;
     assert!(silent.contains("no source is sending"), "{silent}");
-    let _sender = source(context, &mounted, "/live", "").await;
+    let _sender = source(context, &mounted, "/live", "User-Agent: another\r\n").await;
     let taken = ask(context, &put("/live", &mounted.login)).await;
     assert!(taken.starts_with("HTTP/1.0 403 Mountpoint in use\r\n"), "{taken}");
     cluster.shutdown().await;
@@ -269,41 +287,6 @@ async fn a_playlist_names_the_nodes() {
         }
     }
     cluster.shutdown().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_listener_that_does_not_read_is_dropped_and_counted_and_hurts_nobody() {
-    let cluster = Cluster::start(1).await;
-    let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
-    let (_slow, _) = listener(context, "/live", "").await;
-    let (mut quick, _) = listener(context, "/live", "").await;
-    let reading = tokio::spawn(async move {
-        let (mut read, mut buffer) = (0, vec![0; 64 * 1024]);
-        while let Ok(n) = quick.read(&mut buffer).await
-            && n > 0
-        {
-            read += n;
-        }
-        read
-    });
-    let piece = vec![7; 64 * 1024];
-    let mut sent = 0;
-    let dropped = timeout(LIMIT * 3, async {
-        while context.metrics.air.slow_listeners_total.get() == 0 {
-            sender.write_all(&piece).await.unwrap();
-            sent += piece.len();
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    });
-    dropped.await.expect("it is dropped");
-    assert_eq!(context.metrics.air.slow_listeners_total.get(), 1);
-    assert_eq!(context.air.on_air.all()[0].listeners(), 1, "the other one stays");
-    cluster.shutdown().await;
-    let read = reading.await.unwrap();
-    assert!(read > sent / 2, "{read} of {sent} bytes");
 }
 
 /// ffmpeg says `audio/mpeg` of everything: such a source was on air, and heard by nobody.

@@ -49,6 +49,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         admin_socket: None,
         public_ips: vec![Ipv4Addr::LOCALHOST.into()],
         max_clients: 1_000,
+        trusted_proxies: vec![],
         places: Places::default(),
         bwlimit_mbit_per_s: 100,
         heartbeat: Duration::from_millis(100),

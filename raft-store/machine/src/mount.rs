@@ -16,6 +16,8 @@ const NAME_BYTES_MAX: usize = 255;
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
 const BURST_MS_MAX: u32 = 30_000;
+/// Encoders send at least a page each second; an hour is as long as listeners are held.
+const SOURCE_TIMEOUT_MS: std::ops::RangeInclusive<u32> = 2_000..=3_600_000;
 const HOLD_MS_MAX: u32 = 3_600_000;
 /// A source that comes back within half a second was hardly away; nobody waits for a minute.
 const FALLBACK_AFTER_MS: std::ops::RangeInclusive<u32> = 500..=60_000;
@@ -64,6 +66,18 @@ pub struct Mount {
     /// At most so many listeners in the cluster; `None` for no bound.
     #[serde(default)]
     pub max_listeners: Option<u32>,
+    /// The charset of titles that name none and are not UTF-8, by a name that the web knows; `None`: it is guessed.
+    #[serde(default)]
+    pub charset: Option<String>,
+    /// How long a source whose connection lives may send nothing, in milliseconds; `None` for two minutes.
+    #[serde(default)]
+    pub source_timeout_ms: Option<u32>,
+    /// Whether Ogg is sent as a chain of streams, one for each title; `None`: to all but browsers.
+    #[serde(default)]
+    pub chain: Option<bool>,
+    /// Its stream id in SHOUTcast's addresses; 1 is meant where they name none.
+    #[serde(default)]
+    pub sid: Option<u32>,
     /// Whether directories may list it.
     #[serde(default)]
     pub public: bool,
@@ -264,6 +278,12 @@ impl Mount {
             return Err(format!("hold_ms must be at most {HOLD_MS_MAX}"));
         }
         self.check_programme()?;
+        if self.source_timeout_ms.is_some_and(|ms| !SOURCE_TIMEOUT_MS.contains(&ms)) {
+            return Err("source_timeout_ms must be 2000 to 3600000 (2s to 1h)".into());
+        }
+        if self.sid == Some(0) {
+            return Err("sid must be at least 1".into());
+        }
         if self.max_listeners == Some(0) {
             return Err("max_listeners must be at least 1; leave it out for no bound".into());
         }

@@ -22,6 +22,9 @@ pub struct Origin {
     /// The source's `User-Agent`.
     #[serde(default)]
     pub user_agent: String,
+    /// When the source connected, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since_ms: Option<u64>,
     /// What the source says of itself (`ice-name` and the like), lower-case names without the prefix.
     #[serde(default)]
     pub ice: std::collections::BTreeMap<String, String>,

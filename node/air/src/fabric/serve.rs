@@ -5,7 +5,10 @@ use std::sync::Arc;
 use autoradio_cluster::server::{BatchStream, FabricService};
 use autoradio_machine::MountName;
 use autoradio_media::{Frame, LogError, MountLog, Position};
-use autoradio_proto::peer::{FrameBatch, HeadReply, HeadRequest, SetTitleReply, SetTitleRequest, SubscribeRequest};
+use autoradio_proto::peer::{
+    FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
+    SubscribeRequest,
+};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
@@ -77,6 +80,12 @@ impl FabricService for Fabric {
             source_epoch: source.map_or(0, |s| s.epoch),
             source_idle_ms: source.map_or(0, |s| u64::try_from(s.idle.as_millis()).unwrap_or(u64::MAX)),
         })
+    }
+
+    async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
+        let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
+        let action = request.action.ok_or_else(|| Status::unimplemented("this version does not know that action"))?;
+        self.ctx.on_air.audience().answer(&mount, action).map_err(Status::invalid_argument)
     }
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {

@@ -31,7 +31,7 @@ pub(super) fn admission(
         let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
         let elsewhere: u32 =
             elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners).sum();
-        let here = ctx.on_air.get(mount).map_or(0, |live| live.listeners());
+        let here = ctx.on_air.get(mount).map_or(0, |live| live.people());
         if here.saturating_add(elsewhere) >= most {
             return Admission::Refused(Refuse::Busy(format!("{mount} has as many listeners as it may have ({most})")));
         }

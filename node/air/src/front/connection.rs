@@ -9,14 +9,16 @@ use std::{
 
 use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_policy::{
-    ClusterView,
+    ClusterView, alias,
     answer::{Refuse, options, poke, refusal},
-    head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head},
-    route::{Route, route},
+    forwarded::{Client, is_trusted},
+    head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_in},
+    proxy_protocol::{Preamble, preamble},
+    route::Route,
     sent_away::SentAway,
 };
 use autoradio_process::connection_limits::{Fair, Guest, Seldom};
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::timeout,
@@ -49,6 +51,7 @@ struct Inner {
     pages: axum::Router,
     listeners: Fair,
     full: Seldom,
+    titles: metadata::Pending,
     sent_away: Mutex<SentAway>,
 }
 
@@ -64,6 +67,7 @@ impl Front {
                 pages,
                 listeners,
                 full: Seldom::default(),
+                titles: metadata::Pending::default(),
                 sent_away: Mutex::default(),
             }),
         }
@@ -80,6 +84,11 @@ impl Front {
 
     pub(super) fn pages(&self) -> &axum::Router {
         &self.inner.pages
+    }
+
+    /// Titles that wait for their sources.
+    pub(super) fn titles(&self) -> &metadata::Pending {
+        &self.inner.titles
     }
 
     /// The places for listeners.
@@ -145,7 +154,9 @@ impl Front {
 /// A request and its connection.
 pub(super) struct Request {
     pub(super) stream: Transport,
+    /// The client's address, also behind a trusted proxy.
     pub(super) from: SocketAddr,
+    pub(super) client: Client,
     /// Its place, from which it has to go while it neither listens nor sends.
     pub(super) guest: Arc<Guest>,
     pub(super) head: RequestHead,
@@ -168,7 +179,8 @@ impl Request {
     }
 }
 
-async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
+/// Writes a whole short answer and ends the connection.
+pub(super) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
     let written = async {
         stream.write_all(bytes).await?;
         stream.shutdown().await?;
@@ -191,7 +203,9 @@ async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> 
 
 /// Serves a connection.
 pub(super) async fn serve(front: Front, mut stream: Transport, from: SocketAddr, guest: Arc<Guest>) {
-    let served = match timeout(HEAD_LIMIT, read_head(&mut stream)).await {
+    let mut client = Box::new(Client::at(from));
+    let proxied = is_trusted(&front.context().config.trusted_proxies, from.ip()).then_some(&mut *client);
+    let served = match timeout(HEAD_LIMIT, read_head(&mut stream, proxied)).await {
         // Idle ones end here without a word, as do port scanners.
         Err(_) => Err(FrontError::Slow { what: "sending the head" }),
         Ok(Err(error)) => Err(error),
@@ -201,7 +215,7 @@ pub(super) async fn serve(front: Front, mut stream: Transport, from: SocketAddr,
             Box::pin(answer(&mut stream, &bytes)).await
         }
         Ok(Ok(Head::Whole { head, whole, body_offset })) => {
-            dispatch(front, stream, (from, guest), *head, whole, body_offset).await
+            dispatch(front, stream, (*client, guest), *head, whole, body_offset).await
         }
     };
     if let Err(error) = served {
@@ -215,7 +229,8 @@ enum Head {
     Gone,
 }
 
-async fn read_head(stream: &mut Transport) -> Result<Head, FrontError> {
+/// `proxied` becomes the client that a trusted proxy names before the head, if it does.
+async fn read_head(stream: &mut Transport, mut proxied: Option<&mut Client>) -> Result<Head, FrontError> {
     let mut whole = BytesMut::with_capacity(1024);
     loop {
         if whole.capacity() == whole.len() {
@@ -223,6 +238,20 @@ async fn read_head(stream: &mut Transport) -> Result<Head, FrontError> {
         }
         if stream.read_buf(&mut whole).await? == 0 {
             return Ok(Head::Gone);
+        }
+        if let Some(client) = &mut proxied {
+            match preamble(&whole) {
+                Preamble::Incomplete => continue,
+                Preamble::Bad => {
+                    return Ok(Head::Bad { status: 400, reason: "the PROXY protocol's header is damaged" });
+                }
+                Preamble::None => {}
+                Preamble::Header(len, named) => {
+                    whole.advance(len);
+                    **client = named.unwrap_or_else(|| client.clone());
+                }
+            }
+            proxied = None;
         }
         match parse_head(&whole) {
             HeadResult::Incomplete => {}
@@ -237,22 +266,37 @@ async fn read_head(stream: &mut Transport) -> Result<Head, FrontError> {
 /// A request while it is served.
 pub(super) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
 
+/// What a request is for. That of a source, or with a title, is read once more where its mount has a charset.
+fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
+    let catalog = front.context().raft.catalog();
+    let route = alias::resolve(&catalog, head);
+    if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
+        && let Some(charset) = catalog.mounts.get(mount).and_then(|mount| mount.charset.as_deref())
+        && let HeadResult::Head { head: again, .. } = parse_head_in(bytes, Some(charset))
+    {
+        *head = again;
+        return alias::resolve(&catalog, head);
+    }
+    route
+}
+
 /// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
 fn dispatch(
     front: Front,
     stream: Transport,
-    (from, guest): (SocketAddr, Arc<Guest>),
-    head: RequestHead,
+    (client, guest): (Client, Arc<Guest>),
+    mut head: RequestHead,
     mut whole: BytesMut,
     body_offset: usize,
 ) -> Served {
-    let route = route(&head);
-    let visit = Visit::begin(&front.context().reporter, from.ip(), &head);
+    let route = route(&front, &mut head, &whole);
+    let client = client.with_head(&head, &front.context().config.trusted_proxies);
+    let visit = Visit::begin(&front.context().reporter, client.address.ip(), &head);
     if route == Route::Http {
-        return Box::pin(async move { pages::serve(&front, stream, whole.freeze(), visit).await });
+        return Box::pin(async move { pages::serve(&front, stream, whole.freeze(), (client, head), visit).await });
     }
     let rest = whole.split_off(body_offset);
-    let request = Request { stream, from, guest, head, rest, visit };
+    let request = Request { stream, from: client.address, client, guest, head, rest, visit };
     match route {
         Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
         Route::Listen { mount, head_only, passthrough } => {
@@ -262,7 +306,7 @@ fn dispatch(
             Box::pin(async move { playlist::serve(&front, request, &mount, kind, !head_only).await })
         }
         Route::Metadata { mount, title, password } => {
-            Box::pin(async move { metadata::serve(&front, request, &mount, &title, password.as_deref()).await })
+            Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
         }
         Route::Options => Box::pin(async move { request.answer(&options(&date::now())).await }),
         Route::Poke => Box::pin(async move { request.answer(&poke(&date::now())).await }),

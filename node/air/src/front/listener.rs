@@ -1,13 +1,10 @@
 //! Listeners: one write of shared bytes a second each.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Mount, MountName};
-use autoradio_media::{Container, icy::IcyInserter};
-use autoradio_policy::{
-    answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect},
-    fallback,
-};
+use autoradio_media::{Chain, Container, MountLog, icy::IcyInserter};
+use autoradio_policy::answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
 use autoradio_process::connection_limits::Share;
 use bytes::{Bytes, BytesMut};
 use prometheus_client::metrics::gauge::Gauge;
@@ -19,10 +16,10 @@ use tokio::{
 
 use super::{
     FrontError,
-    admission::{Admission, admission, has_source},
+    admission::{Admission, admission},
     carry_over,
     connection::{Front, Request, Served},
-    date,
+    date, liveness,
     player::Player,
     transport::Transport,
 };
@@ -30,9 +27,14 @@ use crate::{
     context::Context,
     handover::Role,
     metrics::Metrics,
-    onair::{Chunk, Joined, Listening, LiveMount, Way},
+    onair::{Chunk, Joined, Listening, LiveMount, Order, Session, Way},
     report::Visit,
 };
+
+mod hold;
+mod rejoin;
+
+use hold::{RETURN_LIMIT, has_silent_source, hold_of, is_heard, may_be_old};
 
 /// Audio that a listener gets at once unless the mount says otherwise; measured: players with less than four seconds run
 /// dry between two writes.
@@ -41,13 +43,12 @@ const BURST: Duration = Duration::from_secs(5);
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 /// How long the first frame of a mount that has a source is waited for.
 const JOIN_LIMIT: Duration = Duration::from_secs(10);
-/// How long one write may take: as far as the chunks reach back.
-const WRITE_LIMIT: Duration = Duration::from_secs(12);
-/// How long a source that holds the mount may be silent before its listeners count as without one: longer than the pump
-/// waits, also for FLAC, and not for ever, since a node that is cut off hears of no end.
-const SILENT_SOURCE_MAX: Duration = Duration::from_secs(65);
-/// Listeners of a mount that has a fallback are held so long beyond the moment when that begins.
-const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
+/// Players wait for bytes, not for seconds: a burst has as many as Icecast's, unless the mount says how long it is.
+const BURST_BYTES: usize = 64 * 1024;
+/// How long a player may take nothing, since it pauses.
+const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
+/// How often TCP is asked whether a listener is still there; a probe ends then, so that nobody listens uncounted.
+const ASK_EVERY: Duration = Duration::from_secs(15);
 /// How often is looked whether a silent source still holds the mount.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// A player that closed only its sending side (`printf … | nc`) is served on while chunks come. One that is gone looks the
@@ -71,6 +72,8 @@ enum Ended {
     Deleted,
     /// The stream became another, which an answer under way cannot, or this player.
     Other,
+    /// An operator disconnected it.
+    Killed,
 }
 
 /// Serves a listener until it ends.
@@ -93,26 +96,39 @@ pub(super) fn resume(front: Front, live: &Arc<LiveMount>, stream: Transport, mut
     progress.visit.resume(&front.context().reporter);
     let (metrics, is_probe) = (&front.context().metrics, progress.player.is_probe);
     let mut listening = if is_probe { live.listen().as_probe() } else { live.listen() };
+    listening = listening.with_one_chain(progress.player.one_chain);
     listening.set_way(progress.way);
     let listener = Box::new(Listener {
         stream,
         listening,
         is_transcoder: false,
         _counted: (!is_probe).then(|| Counted::new(metrics)),
-        _place: front.listeners().take(progress.from).ok(),
+        _place: front.listeners().take(progress.session.ip).ok(),
         progress,
     });
     Box::pin(until_the_end(front, listener, live.name().clone()))
 }
 
-async fn until_the_end(front: Front, mut listener: Box<Listener>, mount: MountName) -> Result<(), FrontError> {
+async fn until_the_end(front: Front, mut listener: Box<Listener>, mut mount: MountName) -> Result<(), FrontError> {
     let ctx = front.context();
     let _counted = ctx.handover.stream();
-    let ended = tokio::select! {
-        ended = listener.run(ctx, &mount) => ended,
-        () = ctx.handover.frozen.cancelled() => return Box::pin(listener.hand_over(ctx, mount)).await,
+    let is_probe = listener.progress.player.is_probe;
+    let ended = loop {
+        let (session, is_transcoder) = (listener.progress.session.clone(), listener.is_transcoder);
+        let order = tokio::select! {
+            // It is on the list before its first byte is sent.
+            biased;
+            () = ctx.handover.frozen.cancelled() => return Box::pin(listener.hand_over(ctx, mount)).await,
+            order = ctx.on_air.audience().attend(&mount, session), if !is_probe => order,
+            ended = listener.run(ctx, &mount) => break ended,
+            () = async { Box::pin(sleep(ASK_EVERY)).await }, if is_probe && !is_transcoder => break Ended::Gone,
+        };
+        let Order::MoveTo(other) = order else { break Ended::Killed };
+        listener.move_to(ctx, &other);
+        mount = other;
     };
     match ended {
+        Ended::Killed => tracing::info!(%mount, "listener disconnected by an operator"),
         Ended::Gone => tracing::debug!(%mount, "listener gone"),
         Ended::Slow(why) => {
             ctx.metrics.slow_listeners_total.inc();
@@ -143,7 +159,7 @@ async fn begin(
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config, mount, &request.head, request.from.ip());
     let place = match is_transcoder {
         true => Admission::In(None),
-        false => admission(front, request.from.ip(), &settings, mount, passthrough),
+        false => admission(front, request.from.ip(), &settings, mount, passthrough || request.client.is_proxied),
     };
     let place = match place {
         Admission::In(place) => place,
@@ -156,19 +172,19 @@ async fn begin(
             return Ok(None);
         }
     };
-    let hold = hold_of(ctx, mount);
-    let burst = burst_of(&settings, is_transcoder);
+    let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RETURN_LIMIT) };
+    let (burst, burst_bytes) = burst_of(&settings, is_transcoder);
     if !is_heard(front, mount, &settings, hold).await {
         request.refuse(&Refuse::SilentMount).await?;
         return Ok(None);
     }
-    let player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head) };
-    let mut listening = ctx.on_air.listen(mount, &ctx.raft.catalog()).with_one_chain(player.one_chain);
+    let player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
+    let mut listening =
+        ctx.on_air.listen(mount, &ctx.raft.catalog()).with_one_chain(player.one_chain).with_burst_bytes(burst_bytes);
     if player.is_probe {
         listening = listening.as_probe();
     }
-    let elsewhere = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| claim.origin.node != ctx.raft.node_id());
-    let joined = timeout(JOIN_LIMIT, listening.join(burst, elsewhere)).await.ok().flatten();
+    let joined = timeout(JOIN_LIMIT, listening.join(burst, may_be_old(ctx, mount))).await.ok().flatten();
     // What is of no known codec may be anything, for a transcoder also a list of what it would fetch.
     let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
@@ -184,44 +200,20 @@ async fn begin(
         return Ok(None);
     }
     let counted = (!player.is_probe).then(|| Counted::new(&ctx.metrics));
+    request.stream.socket().map(liveness::allow_pauses).transpose()?;
+    let session = Session::new(request.from.ip(), request.head.user_agent());
     let visit = request.visit.listens(mount, player.is_probe);
-    let progress = Progress::new(request.from.ip(), player, listening.way(), head, &joined, visit);
+    let progress = Progress::new(session, player, listening.way(), head, &joined, visit);
     let stream = request.stream;
     Ok(Some(Box::new(Listener { stream, listening, progress, is_transcoder, _counted: counted, _place: place })))
 }
 
-/// Whether there is something to be heard, or will be in a moment.
-async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
-    let ctx = front.context();
-    let there = || {
-        has_source(ctx, mount)
-            || !settings.fallback.is_empty()
-            // It is fetched when somebody comes, or about to be.
-            || settings.relay.is_some()
-            || ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent < hold)
-    };
-    if !there() {
-        front.catch_up().await;
-    }
-    there()
-}
-
-/// What a listener gets at once.
-fn burst_of(mount: &Mount, is_transcoder: bool) -> Duration {
+/// What a listener gets at once at least, in time and in bytes.
+fn burst_of(mount: &Mount, is_transcoder: bool) -> (Duration, usize) {
     match is_transcoder {
-        true => TRANSCODER_BURST,
-        false => mount.burst_ms.map_or(BURST, |ms| Duration::from_millis(ms.into())),
+        true => (TRANSCODER_BURST, 0),
+        false => mount.burst_ms.map_or((BURST, BURST_BYTES), |ms| (Duration::from_millis(ms.into()), 0)),
     }
-}
-
-/// How long listeners of this mount are held now.
-fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
-    // A mount that was made a moment ago may not be in the view yet.
-    let view = ctx.view.now();
-    let hold = view.hold(mount).unwrap_or(view.settings.hold);
-    // What is heard without a source needs a moment to begin, also at another node.
-    let fallback = view.catalog.mounts.get(mount).filter(|mount| !mount.fallback.is_empty());
-    fallback.map_or(hold, |mount| hold.max(fallback::after(mount) + FALLBACK_MARGIN))
 }
 
 struct Head {
@@ -230,14 +222,14 @@ struct Head {
 }
 
 fn head_of(ctx: &Context, request: &Request, mount: &Mount, name: &MountName, content_type: &str) -> Head {
-    // Ogg and WebM carry their titles themselves, and players would decode the blocks.
-    let takes_titles = matches!(Container::of_mime(content_type), Container::Mp3 | Container::Adts);
-    let icy_metadata = takes_titles && request.head.wants_icy_metadata();
+    let icy_metadata = Container::of_mime(content_type).takes_icy() && request.head.wants_icy_metadata();
     let catalog = ctx.raft.catalog();
     let nothing = BTreeMap::new();
     let ice = catalog.origins.get(name).map_or(&nothing, |claim| &claim.origin.ice);
     let date = date::now();
-    let bytes = listener_head(&ListenerAnswer { date: &date, content_type, ice, mount, icy_metadata });
+    let bitrate_bits_per_s = ctx.on_air.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
+    let bytes =
+        listener_head(&ListenerAnswer { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
     let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
     Head { bytes, icy: icy_metadata.then(|| Box::new(IcyInserter::new(metaint))) }
 }
@@ -262,7 +254,7 @@ impl Drop for Counted {
 /// Where a listener is in its stream, to the byte: what the next process needs to go on with it.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Progress {
-    from: IpAddr,
+    session: Arc<Session>,
     player: Player,
     way: Way,
     content_type: Arc<str>,
@@ -272,14 +264,19 @@ pub(super) struct Progress {
     /// What is left of the chunk `number`.
     unsent: Bytes,
     number: u64,
+    chain: Chain,
+    /// It goes on with what is on air now, and not with the next chunk.
+    rejoins: bool,
     visit: Visit,
 }
 
 impl Progress {
-    fn new(from: IpAddr, player: Player, way: Way, mut head: Head, joined: &Joined, visit: Visit) -> Self {
+    fn new(session: Session, player: Player, way: Way, mut head: Head, joined: &Joined, visit: Visit) -> Self {
         let (unsent, content_type) = (with_titles(&mut head.icy, &joined.burst), joined.burst.content_type.clone());
         Self {
-            from,
+            session: session.into(),
+            chain: joined.burst.chain,
+            rejoins: false,
             player,
             way,
             content_type,
@@ -333,21 +330,40 @@ impl Listener {
             return ended;
         }
         let joined_at = Instant::now();
+        let mut asked_at = joined_at;
         loop {
             if let Err(ended) = write(stream, &mut progress.unsent, &mut progress.visit).await {
                 return ended;
+            }
+            if asked_at.elapsed() >= ASK_EVERY {
+                asked_at = Instant::now();
+                if stream.socket().is_some_and(liveness::is_gone) {
+                    return Ended::Gone;
+                }
+            }
+            if progress.rejoins {
+                match Box::pin(progress.rejoin(listening, may_be_old(ctx, mount))).await {
+                    Ok(()) => continue,
+                    Err(ended) => return ended,
+                }
             }
             let hold = hold_of(ctx, mount);
             let held = |silent: Duration| {
                 // Who came into a mount that is about to be fetched waits from then on.
                 let silent = silent.min(joined_at.elapsed());
-                is_transcoder || silent < hold_of(ctx, mount) || (silent < SILENT_SOURCE_MAX && has_source(ctx, mount))
+                is_transcoder || silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent)
             };
             let chunk = match next(stream, listening, progress.number, hold, held).await {
-                Ok(chunk) => chunk,
+                Ok(Some(chunk)) => chunk,
+                Ok(None) => {
+                    ctx.metrics.slow_listeners_total.inc();
+                    progress.rejoins = true;
+                    continue;
+                }
                 Err(ended) => return ended,
             };
             progress.number += 1;
+            progress.chain = chunk.chain;
             let lost = chunk.change.is_some_and(|change| !progress.player.follows(change));
             if lost || !Container::same_stream(&chunk.content_type, &progress.content_type) {
                 return Ended::Other;
@@ -357,14 +373,14 @@ impl Listener {
     }
 }
 
-/// The chunk after `number`; waits for it as long as listeners of this mount are held.
+/// The chunk after `number`; waits for it as long as listeners of this mount are held. `None` where it is kept no more.
 async fn next(
     stream: &mut Transport,
     listening: &mut Listening,
     number: u64,
     hold: Duration,
     held: impl Fn(Duration) -> bool,
-) -> Result<Chunk, Ended> {
+) -> Result<Option<Chunk>, Ended> {
     loop {
         let left = hold.saturating_sub(listening.silent_for());
         let left = if left.is_zero() { LOOK_EVERY } else { left };
@@ -373,9 +389,9 @@ async fn next(
             () = hangs_up(stream) => return Err(Ended::Gone),
         };
         match waited {
-            Ok(Ok(Some(chunk))) => return Ok(chunk),
+            Ok(Ok(Some(chunk))) => return Ok(Some(chunk)),
             Ok(Ok(None)) => return Err(Ended::Deleted),
-            Ok(Err(_missed)) => return Err(Ended::Slow("what it is to get next has left the log")),
+            Ok(Err(_missed)) => return Ok(None),
             Err(_) if !held(listening.silent_for()) => return Err(Ended::NoSource),
             Err(_) => {}
         }
@@ -407,14 +423,17 @@ fn with_titles(icy: &mut Option<Box<IcyInserter>>, chunk: &Chunk) -> Bytes {
 
 async fn write(stream: &mut Transport, bytes: &mut Bytes, visit: &mut Visit) -> Result<(), Ended> {
     let count = bytes.len() as u64;
-    match timeout(WRITE_LIMIT, write_out(stream, bytes)).await {
-        Ok(Ok(())) => {
-            visit.sent(count);
-            Ok(())
+    for _ in 0..PAUSE_MAX.as_secs() / ASK_EVERY.as_secs() {
+        match timeout(ASK_EVERY, write_out(stream, bytes)).await {
+            Ok(Ok(())) => {
+                visit.sent(count);
+                return Ok(());
+            }
+            Err(_) if !stream.socket().is_some_and(liveness::is_gone) => {}
+            _ => return Err(Ended::Gone),
         }
-        Ok(Err(_)) => Err(Ended::Gone),
-        Err(_) => Err(Ended::Slow("a write did not end in time")),
     }
+    Err(Ended::Slow("it paused for too long"))
 }
 
 /// Where this is broken off, `bytes` are those that were not written.

@@ -11,6 +11,7 @@ mod connection;
 mod date;
 mod error;
 mod listener;
+mod liveness;
 mod metadata;
 mod pages;
 mod player;

@@ -2,9 +2,10 @@
 
 use std::{convert::Infallible, io::Cursor, sync::Mutex, time::Duration};
 
+use autoradio_policy::{forwarded::Client, head::RequestHead};
 use bytes::Bytes;
 use hyper::{
-    body::Body,
+    body::{Body, Incoming},
     server::conn::http1,
     service::{Service, service_fn},
 };
@@ -25,8 +26,14 @@ const PAGE_LIMIT: Duration = Duration::from_secs(30);
 /// How long the head may take from here on: it was read already.
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
 
-/// Serves one page.
-pub(super) async fn serve(front: &Front, stream: Transport, read: Bytes, visit: Visit) -> Result<(), FrontError> {
+/// Serves one page; its request has the client and the head as extensions.
+pub(super) async fn serve(
+    front: &Front,
+    stream: Transport,
+    read: Bytes,
+    (client, head): (Client, RequestHead),
+    visit: Visit,
+) -> Result<(), FrontError> {
     let (from, to) = split(stream);
     let io = TokioIo::new(join(Cursor::new(read).chain(from), to));
     let mut builder = http1::Builder::new();
@@ -34,7 +41,10 @@ pub(super) async fn serve(front: &Front, stream: Transport, read: Bytes, visit: 
     // A client that closed only its sending side gets its page too.
     builder.keep_alive(false).half_close(true).timer(TokioTimer::new()).header_read_timeout(HEAD_LIMIT);
     let (pages, visit) = (&TowerToHyperService::new(front.pages().clone()), &Mutex::new(visit));
-    let noted = service_fn(|request| async move {
+    let (client, head) = (&client, &head);
+    let noted = service_fn(|mut request: hyper::Request<Incoming>| async move {
+        request.extensions_mut().insert(client.clone());
+        request.extensions_mut().insert(head.clone());
         let response = pages.call(request).await?;
         let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
         visit.lock().expect("nothing panics while it holds the visit").answered(status, bytes);

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 /// The newest libavformat that was found to follow (ffmpeg 7.0). That of 9.0 hands Vorbis' new codebooks to nobody, and gives up where
 /// rate or channels change.
 const LAVF_FOLLOWS: u32 = 61;
+/// Who asks for no more only looks what is there.
+const PROBE_BYTES_MAX: u64 = 1024;
 
 /// Which player it is, as far as it matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,19 +28,29 @@ impl Player {
     /// A transcoder of this node: it connects again at once, and is no person.
     pub(super) const TRANSCODER: Self = Self { one_chain: false, one_setup: true, one_format: true, is_probe: true };
 
-    /// The one that asks.
-    pub(super) fn of(head: &RequestHead) -> Self {
+    /// The one that asks, at a mount for which it may be set whether Ogg is sent as a `chain`.
+    pub(super) fn of(head: &RequestHead, chain: Option<bool>) -> Self {
         let agent = head.user_agent();
         let lavf = agent.strip_prefix("Lavf/").and_then(|version| version.split('.').next()?.parse::<u32>().ok());
-        let is_browser = agent.starts_with("Mozilla/");
+        // Browsers say what a request is for over HTTPS only. A page's script that decodes by itself wants the titles.
+        let is_browser = match head.header("sec-fetch-dest") {
+            Some(destination) => destination != "empty",
+            None => agent.starts_with("Mozilla/"),
+        };
+        let asked = match head.parameter("chain") {
+            Some("1" | "true" | "yes" | "on") => Some(true),
+            Some("0" | "false" | "no" | "off") => Some(false),
+            _ => None,
+        };
+        let range_end = head.header("range").and_then(|range| range.strip_prefix("bytes=0-")?.parse::<u64>().ok());
         // A page hears of the end, and connects again.
         let is_lost = is_browser || lavf.is_some_and(|version| version > LAVF_FOLLOWS);
         Self {
-            one_chain: is_browser,
+            one_chain: !asked.or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
             // mpv does not say whose libavformat it has. Noise is worse than an end, after which it plays the list's next entry.
             one_setup: is_lost || agent.starts_with("libmpv") || agent.starts_with("mpv"),
-            one_format: is_lost,
-            is_probe: head.header("range") == Some("bytes=0-1"),
+            one_format: is_lost || agent.contains("VLC/"),
+            is_probe: head.method == "HEAD" || range_end.is_some_and(|end| end <= PROBE_BYTES_MAX),
         }
     }
 
@@ -58,6 +70,23 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn the_url_then_the_mount_then_the_request_decide_on_chains() {
+        for (query, set, headers, one_chain) in [
+            ("", None, "Sec-Fetch-Dest: audio", true),
+            ("", None, "User-Agent: Mozilla/5.0", true),
+            ("", None, "User-Agent: Mozilla/5.0\nSec-Fetch-Dest: empty", false),
+            ("", None, "User-Agent: Mozilla/5.0\nIcy-MetaData: 1", false),
+            ("", Some(false), "User-Agent: VLC/3", true),
+            ("?chain=1", Some(false), "Sec-Fetch-Dest: audio", false),
+            ("?chain=0", None, "User-Agent: VLC/3", true),
+        ] {
+            let text = format!("GET /a{query} HTTP/1.0\n{headers}\n\n");
+            let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+            assert_eq!(Player::of(&head, set).one_chain, one_chain, "{text}");
+        }
+    }
+
     /// When an encoder came back with another quality, ffmpeg 9 made noise that was many times louder.
     #[test]
     fn who_cannot_go_on_is_let_go() {
@@ -66,13 +95,13 @@ mod tests {
             ("Lavf/59.27.100", [true, true, false]),
             ("Lavf/63.1.102", [false, false, false]),
             ("libmpv", [false, true, false]),
-            ("VLC/3.0.18 LibVLC/3.0.18", [true, true, false]),
+            ("VLC/3.0.18 LibVLC/3.0.18", [true, false, false]),
             ("Mozilla/5.0 (X11; Linux x86_64)", [false, false, false]),
             ("", [true, true, false]),
         ] {
             let text = format!("GET /a HTTP/1.0\r\nUser-Agent: {agent}\r\nRange: bytes=0-\r\n\r\n");
             let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
-            let player = Player::of(&head);
+            let player = Player::of(&head, None);
             assert_eq!(changes.map(|change| player.follows(change)), follows, "{agent}");
             assert!(!player.is_probe);
         }

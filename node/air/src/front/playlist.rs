@@ -31,10 +31,9 @@ pub(super) async fn serve(
 ) -> Result<(), FrontError> {
     let Some(settings) = front.mount(mount).await else { return request.refuse(&Refuse::UnknownMount).await };
     let mut urls = urls(front.context(), mount);
-    if urls.is_empty() {
-        // A node that nobody was told of: it names itself as the player does.
-        let host = request.head.header("host").filter(|host| !host.is_empty());
-        urls.extend(host.map(|host| format!("http://{host}{}", url_path(mount))));
+    // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
+    if let Some(base) = request.client.base_url().filter(|_| request.client.is_proxied || urls.is_empty()) {
+        urls = vec![base + &url_path(mount)];
     }
     let title = settings.title.as_deref().unwrap_or(mount.as_str());
     let (mime, body) = match kind {

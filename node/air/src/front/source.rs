@@ -4,9 +4,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_policy::{
-    answer::{Refuse, SOURCE_CONTINUE, SOURCE_OK},
+    answer::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
     fitness::fitness,
-    head::RequestHead,
     takeover::may_return,
 };
 use serde::{Deserialize, Serialize};
@@ -18,7 +17,8 @@ use super::{
     FrontError,
     auth::Sender,
     carry_over,
-    connection::{Front, Request},
+    connection::{self, Front, Request},
+    date, liveness,
     transport::Transport,
 };
 use crate::{
@@ -45,6 +45,7 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
     let ctx = front.context().clone();
     if let Some(socket) = request.stream.socket() {
         SockRef::from(socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+        liveness::watch_source(socket)?;
     }
     let admitted = admit(&front, &request, &mount).await;
     let Admitted { live, seat, titles, origin, login, on_air, transcoder: _transcoder } = match admitted {
@@ -78,7 +79,7 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
     }
     let body = Body::new(&head, rest);
     let pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
-    run(&ctx, (mount, from), stream, (pump, body), titles).await
+    run(&ctx, (mount, from), stream, (pump.with_metaint(head.metaint_bytes()), body), titles).await
 }
 
 /// A source as it is handed to the next process.
@@ -119,6 +120,17 @@ async fn run(
     let ended = ctx.handover.frozen.run_until_cancelled(pump.run(&mut stream, &mut body, titles)).await;
     let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
     let pump = pump.save();
+    if let Some(Ended::Unplayable(why)) = &ended {
+        tracing::warn!(%mount, %from, "source refused: {why}");
+        ctx.metrics.sources_refused_total.inc();
+        ctx.on_air.shows().refuse(&mount, why.to_string());
+        if is_on_air {
+            release(ctx, mount, epoch);
+        }
+        // After the 200, without which encoders send nothing that could be looked at.
+        let refuse = Refuse::Other(415, format!("The source is refused: {why}"));
+        return connection::answer(&mut stream, &refusal(&refuse, &date::now(), true)).await;
+    }
     // A transcoder ends with this process.
     if ended.is_none()
         && pump.origin.priority != TRANSCODER_PRIORITY
@@ -171,7 +183,8 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
     if transcoder.is_none() && drained(ctx) {
         return Err(Refuse::Busy("this node is drained and takes no new sources; send to another one".into()));
     }
-    let content_type = content_type(head)?;
+    // Until the bytes say what it is.
+    let content_type = head.content_type().unwrap_or_else(|| "audio/mpeg".into());
     let live = ctx.on_air.open(mount, &ctx.raft.catalog());
     let (seat, titles) = seat(ctx, sender.priority);
     let origin = Origin {
@@ -180,6 +193,7 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
         source: request.from.ip().to_string(),
         user_agent: head.user_agent().chars().filter(|c| !c.is_control()).take(200).collect(),
         ice: head.ice(),
+        since_ms: Some(ctx.peers.keyring().time().now_ms()),
         priority: sender.priority,
         dj: sender.dj,
     };
@@ -212,13 +226,4 @@ fn drained(ctx: &Context) -> bool {
     let view = ctx.view.now();
     let drained = ctx.raft.catalog().members.get(&view.me).is_some_and(|me| me.drained);
     drained && view.catalog.members.keys().any(|id| *id != view.me && fitness(&view, *id).is_ok())
-}
-
-/// As Icecast: a PUT must say what it sends, a SOURCE that does not is taken for MP3.
-fn content_type(head: &RequestHead) -> Result<String, Refuse> {
-    match head.content_type() {
-        Some(found) => Ok(found),
-        None if head.method == "SOURCE" => Ok("audio/mpeg".into()),
-        None => Err(Refuse::Other(403, "No Content-type given".into())),
-    }
 }

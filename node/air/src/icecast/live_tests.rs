@@ -100,6 +100,7 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
         icecast_listen,
         liquidsoap: ProgramMode::Off,
         max_clients: 1_000,
+        trusted_proxies: vec![],
         places: Default::default(),
     }
 }

@@ -4,7 +4,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use autoradio_media::{Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position};
+use autoradio_media::{Chain, Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,8 @@ const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
 /// The largest burst, unless join points lie further apart: ten seconds of the fattest audio.
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Chunks that end further back than a turn and a page of Ogg are those of a log that was being copied.
+const UNSEALED_US_MAX: u64 = 2_000_000;
 
 /// A contiguous piece of a mount's stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,6 +32,8 @@ pub struct Chunk {
     pub title: Option<Arc<str>>,
     /// What is another one from here on than before.
     pub change: Option<Change>,
+    /// What a decoder is set up with at its end.
+    pub chain: Chain,
 }
 
 /// How a listener starts: then it goes on with the chunks after `number`.
@@ -37,6 +41,8 @@ pub struct Chunk {
 pub struct Joined {
     /// Headers and burst.
     pub burst: Chunk,
+    /// What it begins in, and how many of its bytes are the headers of that.
+    pub start: (Chain, usize),
     /// The last chunk that the burst covers.
     pub number: u64,
 }
@@ -63,9 +69,10 @@ pub(super) struct Chunks {
     upto: Option<Position>,
     content_type: Option<Arc<str>>,
     title: Option<Arc<str>>,
-    /// The burst for those who join before the next chunk, by the seconds asked for.
+    chain: Chain,
+    /// The burst for those who join before the next chunk, by the seconds and bytes asked for.
     #[serde(skip)]
-    burst: Option<(u64, u64, Joined)>,
+    burst: Option<(u64, (u64, usize), Joined)>,
 }
 
 impl Chunks {
@@ -100,6 +107,7 @@ impl Chunks {
                 .epoch_start(last.position.epoch)
                 .map(|e| e.content_type.as_str().into())
                 .or(self.content_type.take());
+            self.chain = self.chain.at(log, last.position);
             let bytes = self.join(&frames);
             if bytes.is_empty() {
                 continue;
@@ -137,20 +145,25 @@ impl Chunks {
             content_type: self.content_type.clone().unwrap_or_else(|| "application/octet-stream".into()),
             title: self.title.clone(),
             change: None,
+            chain: self.chain,
         }
     }
 
-    /// Where a new listener starts; `None` while the log has no frame to start at.
-    pub(super) fn join_at(&mut self, log: &MountLog, burst_us: u64) -> Option<Joined> {
-        if let Some((number, us, joined)) = &self.burst
-            && (*number, *us) == (self.newest, burst_us)
+    /// Where a new listener starts that wants at least so many microseconds and bytes; `None` while the log has no frame to start at.
+    pub(super) fn join_at(&mut self, log: &MountLog, least: (u64, usize)) -> Option<Joined> {
+        if let Some((number, asked, joined)) = &self.burst
+            && (*number, *asked) == (self.newest, least)
         {
             return Some(joined.clone());
         }
         if self.upto.is_none() {
             self.upto = log.newest();
         }
-        let point = log.join_point(burst_us)?;
+        if log.burst_us(self.upto?, 0, 0) > UNSEALED_US_MAX {
+            self.gather(log);
+        }
+        let burst_us = log.burst_us(self.upto?, least.0, least.1);
+        let point = log.join_point(burst_us).or_else(|| headers_alone(log))?;
         if self.upto.is_some_and(|upto| upto < point.first) {
             // A burst shorter than a chunk: what it starts with must be in a chunk that is over.
             self.gather(log);
@@ -159,6 +172,9 @@ impl Chunks {
         let (point, frames) = burst(log, point, burst_us, upto)?;
         let mut bytes = BytesMut::new();
         bytes.extend_from_slice(point.header.as_ref().map_or(&[][..], |header| &header.data));
+        let first_header = frames.first().filter(|first| first.kind == FrameKind::Header);
+        let start = (self.chain.at(log, point.first), first_header.map_or(bytes.len(), |header| header.data.len()));
+        self.chain = start.0.at(log, upto);
         // A title that is in force counts for a listener that joins now, whenever it came.
         self.title = log.title().map(|title| String::from_utf8_lossy(&title).into()).or(self.title.take());
         for frame in frames.iter().filter(|f| f.kind != FrameKind::Title) {
@@ -166,8 +182,8 @@ impl Chunks {
         }
         self.content_type =
             log.epoch_start(upto.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
-        let joined = Joined { burst: self.chunk(bytes.freeze()), number: self.newest };
-        self.burst = Some((self.newest, burst_us, joined.clone()));
+        let joined = Joined { burst: self.chunk(bytes.freeze()), start, number: self.newest };
+        self.burst = Some((self.newest, least, joined.clone()));
         Some(joined)
     }
 
@@ -179,6 +195,13 @@ impl Chunks {
         };
         Ok(self.chunks.get(self.chunks.len() - back).map(|(_, chunk)| chunk.clone()))
     }
+}
+
+/// Where a listener starts while there are headers and no sound yet: lossless silence takes half a minute to fill a page.
+fn headers_alone(log: &MountLog) -> Option<JoinPoint> {
+    let newest = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
+    (newest.kind == FrameKind::Header && newest.position.epoch == log.newest()?.epoch)
+        .then_some(JoinPoint { first: newest.position, header: None })
 }
 
 /// How many of these frames are of one stream for who decodes it: some listeners are let go where it becomes another, and get all

@@ -34,7 +34,7 @@ fn read_on(chunks: &Chunks, mut number: u64) -> Result<(u64, usize), Missed> {
 fn what_comes_at_once_after_a_stall_makes_nobody_slow() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 10, 40_000);
-    let joined = chunks.join_at(&log, 1_000_000).unwrap();
+    let joined = chunks.join_at(&log, (1_000_000, 0)).unwrap();
     fill(&mut log, 60, 40_000);
     chunks.seal(&log);
     assert_eq!(read_on(&chunks, joined.number), Ok((50, 50 * 40_000)));
@@ -54,8 +54,20 @@ fn what_comes_at_once_after_a_stall_makes_nobody_slow() {
 fn a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 99, 100_000);
-    let joined = chunks.join_at(&log, 10_000_000).unwrap();
+    let joined = chunks.join_at(&log, (10_000_000, 0)).unwrap();
     let newest = log.frames().next_back().unwrap();
     assert!(joined.burst.bytes.len() <= BURST_BYTES_MAX && joined.burst.bytes.len() > BURST_BYTES_MAX / 3);
     assert!(joined.burst.bytes.ends_with(&newest.data));
+}
+
+/// Players wait for bytes: at 32 kbit/s mplayer began after 12 s.
+#[test]
+fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
+    for (frame_bytes, frames) in [(400, 164), (4_000, 50)] {
+        let (mut log, mut chunks) = (log(), Chunks::default());
+        fill(&mut log, 300, frame_bytes);
+        chunks.skip(&log);
+        fill(&mut log, 309, frame_bytes);
+        assert_eq!(chunks.join_at(&log, (5_000_000, 65_536)).unwrap().burst.bytes.len(), frames * frame_bytes);
+    }
 }

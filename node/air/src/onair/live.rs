@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
-use autoradio_media::{EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Splicer};
+use autoradio_media::{EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Splicer, Title};
 use autoradio_policy::MountLoad;
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
@@ -34,6 +34,8 @@ pub(crate) use way::Way;
 
 /// Frames came in within so long: the mount is live.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
+/// What ended so long before the next source began is no part of a new listener's burst.
+const PAST_AFTER: Duration = Duration::from_secs(10);
 const UNPOISONED: &str = "nothing panics while it holds a mount's log";
 
 /// What listeners wait for.
@@ -221,8 +223,12 @@ impl LiveMount {
     /// The epoch is stale, or a frame is missing before one of these.
     pub fn append(&self, frames: Vec<Frame>, mut over_gaps: Option<&mut u64>) -> Result<(), LogError> {
         let (mut result, mut appended) = (Ok(()), 0);
+        let is_past = self.silent_for().is_some_and(|silent| silent >= PAST_AFTER);
         {
             let mut log = self.log.write().expect(UNPOISONED);
+            if let Some(first) = frames.first().filter(|_| is_past) {
+                log.join_from(first.position.epoch);
+            }
             for frame in frames {
                 result = match (log.append(frame.clone()), &mut over_gaps) {
                     (Err(LogError::Duplicate { .. }), _) => continue,
@@ -319,6 +325,12 @@ impl LiveMount {
         self.as_sent.listeners() + self.one_chain.listeners()
     }
 
+    /// Those of them that are reported: without who only looks.
+    #[must_use]
+    pub fn people(&self) -> u32 {
+        self.listeners().saturating_sub(self.probes.load(Ordering::Relaxed))
+    }
+
     /// Lets everybody go.
     pub(crate) fn end(&self) {
         for way in [Way::AsSent, Way::OneChain] {
@@ -384,11 +396,11 @@ impl LiveMount {
             epoch: newest.epoch,
             seq: newest.seq,
             live: self.live(),
-            listeners: self.listeners().saturating_sub(self.probes.load(Ordering::Relaxed)),
+            listeners: self.people(),
             bitrate_bits_per_s: bitrate,
             codec: self.codec(),
             content_type,
-            title: title.map_or_else(String::new, |title| String::from_utf8_lossy(&title).into_owned()),
+            title: title.map_or_else(String::new, |title| Title::text_of(&title)),
         }
     }
 }

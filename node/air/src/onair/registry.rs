@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tracing_mutex::stdsync::RwLock;
 
 use super::{
+    Audience, Shows,
     awake::AwakeClock,
     live::{Listening, LiveMount},
 };
@@ -25,6 +26,8 @@ pub struct OnAir {
     kept_up: Arc<watch::Sender<BTreeSet<MountName>>>,
     heard_beside: Arc<RwLock<BTreeSet<MountName>>>,
     clock: AwakeClock,
+    audience: Audience,
+    shows: Shows,
 }
 
 impl OnAir {
@@ -32,6 +35,17 @@ impl OnAir {
     #[must_use]
     pub fn clock(&self) -> &AwakeClock {
         &self.clock
+    }
+
+    /// Who listens here, one by one.
+    pub(crate) fn audience(&self) -> &Audience {
+        &self.audience
+    }
+
+    /// What is remembered of each mount's last source.
+    #[must_use]
+    pub fn shows(&self) -> &Shows {
+        &self.shows
     }
 
     /// A mount's log, if this node has one.

@@ -6,7 +6,7 @@ use autoradio_cluster::raft::{RaftError, RaftHandle};
 use autoradio_machine::{Claim, Command, LeaseId, MountName, Origin, Refusal, Response, claim_origin, release_origin};
 use autoradio_policy::{
     answer::Refuse,
-    takeover::{Decision, HolderAnswer, by_priority, decide, is_mute, may_be_back},
+    takeover::{Decision, HolderAnswer, by_priority, decide, is_mute, may_be_back, stalled_ms},
     transcode::by_lease,
 };
 use autoradio_process::backoff::jittered;
@@ -149,6 +149,9 @@ async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newc
                 answer => answer,
             }
         };
+        if is_quiet(ctx, live.name(), &present.origin, newcomer, answer) {
+            return Decision::Busy;
+        }
         match decide(claim, me, heard, answer) {
             Decision::AskAgain => {}
             Decision::Busy if may_be_back(&present.origin, newcomer) && is_mute(answer, asked_ms(waited)) => {}
@@ -156,6 +159,15 @@ async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newc
         }
         sleep(jittered(ASK_EVERY)).await;
     }
+}
+
+/// Whether the holder's source has sent nothing for a while since it is silent, in a codec in which that takes no bytes.
+fn is_quiet(ctx: &Context, mount: &MountName, holder: &Origin, newcomer: &Origin, answer: HolderAnswer) -> bool {
+    let HolderAnswer::Answered { has_source: true, source_idle_ms, .. } = answer else { return false };
+    let view = ctx.view.now();
+    let log = view.loads.get(&holder.node).and_then(|heard| heard.load.mounts.get(mount));
+    let is_rival = !may_be_back(holder, newcomer) && !newcomer.is_fallback();
+    is_rival && log.is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
 }
 
 async fn lease(ctx: &Context) -> Result<LeaseId, Refuse> {

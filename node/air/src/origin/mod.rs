@@ -15,5 +15,5 @@ pub(crate) use body::Body;
 pub(crate) use claim::{Claims, Held, claim, release, sweep};
 pub(crate) use error::BodyError;
 pub(crate) use place::seize;
-pub(crate) use pump::{Ended, Login, Pump, SavedPump};
+pub(crate) use pump::{Ended, Login, Pump, SavedPump, encode_title, source_timeout};
 pub(crate) use writer::{Standing, Writer};

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::Origin;
 use autoradio_policy::{
     answer::Refuse,
-    takeover::{SOURCE_STALLED_MS, may_be_back},
+    takeover::{may_be_back, stalled_ms},
 };
 use tokio::time::{sleep, timeout};
 
@@ -48,7 +48,7 @@ pub(crate) async fn seize(
 /// The place of this node's source. One of lower priority gives way, and one that has stalled is put out of it. Who may have it
 /// himself, by a connection that is dead, waits for that: encoders take a refusal as final.
 async fn place(ctx: &Context, live: &Arc<LiveMount>, newcomer: &Origin, seat: &Seat) -> Option<SourceHandle> {
-    let (clock, stalled) = (ctx.on_air.clock(), Duration::from_millis(SOURCE_STALLED_MS));
+    let clock = ctx.on_air.clock();
     let began = clock.now();
     loop {
         if let Some(handle) = live.take_source(seat) {
@@ -59,12 +59,12 @@ async fn place(ctx: &Context, live: &Arc<LiveMount>, newcomer: &Origin, seat: &S
         }
         let waited = clock.now().saturating_sub(began);
         let Some(idle) = live.source().map(|source| source.idle) else { continue };
-        if idle >= stalled {
+        let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
+        let may_be_back = holder.is_some_and(|claim| may_be_back(&claim.origin, newcomer));
+        if idle >= Duration::from_millis(stalled_ms(&live.codec(), may_be_back || newcomer.is_fallback())) {
             live.stop_source();
             break;
         }
-        let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
-        let may_be_back = holder.is_some_and(|claim| may_be_back(&claim.origin, newcomer));
         // What sent something meanwhile lives, and is another.
         if !may_be_back || idle < waited {
             return None;

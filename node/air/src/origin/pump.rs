@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Origin, TRANSCODER_PRIORITY};
-use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser};
+use autoradio_machine::{Catalog, Origin};
+use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, Unplayable, icy::IcyExtractor};
 use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
 use autoradio_watched::News;
 use bytes::Bytes;
@@ -15,20 +15,20 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Body, Claims, Held, Standing, Writer, error::BodyError, health::Health, pace::Pace, seize};
+use super::{Body, Claims, Held, Standing, Writer, health::Health, pace::Pace, seize};
 use crate::onair::{LiveMount, Seat, SourceHandle};
 
+mod ended;
+mod limits;
 mod saved;
+mod titles;
 
+pub(crate) use ended::Ended;
+use limits::Junk;
+pub(crate) use limits::source_timeout;
 pub(crate) use saved::SavedPump;
+pub(crate) use titles::encode_title;
 
-/// A source that sends nothing for so long is let go (Icecast's source-timeout).
-const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// In FLAC silence takes no room: an encoder sends nothing until its page is full, which is 27 s at 44.1 kHz. Whether its machine
-/// lives is asked by TCP meanwhile.
-const FLAC_SILENCE_MAX: Duration = Duration::from_secs(60);
-/// A transcoder of this node is silent while its source is, and is ended by the node after that.
-const TRANSCODER_SILENCE_MAX: Duration = Duration::from_secs(90);
 /// While a source is not read, since it is ahead of time, it is so often noted that it lives.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How often it is looked whether what is held is to be heard, while its place is not known.
@@ -37,27 +37,6 @@ const OVERLAP_EVERY: Duration = Duration::from_millis(100);
 const RETURN_EVERY: Duration = Duration::from_secs(1);
 /// How often a dj's time is looked at, and a source's health.
 const TIME_EVERY: Duration = Duration::from_millis(500);
-
-/// Why a source ended.
-#[derive(Debug)]
-pub(crate) enum Ended {
-    /// By itself.
-    Source,
-    /// Its connection broke.
-    Broke(BodyError),
-    /// It sent nothing.
-    Silent,
-    /// An operator, a newcomer in place of a stalled one, or the node's end.
-    Stopped,
-    /// The mount is no more.
-    Deleted,
-    /// Who sends may do so no more.
-    Revoked,
-    /// Another holds the mount.
-    Overtaken,
-    /// The claim was lost.
-    LeaseLost(String),
-}
 
 /// How a source was let in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,7 +83,9 @@ pub(crate) struct Pump {
     health: Health,
     /// It is ahead of time: more is read then.
     resume: Instant,
-    silence_max: Duration,
+    junk: Junk,
+    /// Where the source sends titles within its sound.
+    icy: Option<IcyExtractor>,
     heard: Duration,
 }
 
@@ -121,7 +102,7 @@ impl Pump {
             Some((handle, held)) => Some(Writer::start(&claims, &live, handle, origin.clone(), held).await),
             None => None,
         };
-        let (now, priority) = (claims.context().on_air.clock().now(), origin.priority);
+        let now = claims.context().on_air.clock().now();
         Self {
             epoch: writer.as_ref().map_or(0, Writer::epoch),
             detector: Detector::new(&origin.content_type),
@@ -142,7 +123,8 @@ impl Pump {
             codec: String::new(),
             pace: Pace::new(Instant::now().into_std()),
             resume: Instant::now(),
-            silence_max: silence_max(priority, ""),
+            junk: Junk::default(),
+            icy: None,
             heard: now,
         }
     }
@@ -183,7 +165,7 @@ impl Pump {
         let stop = self.seat.stop.clone();
         loop {
             // As far as this process was awake to hear it.
-            let left = self.silence_max.saturating_sub(self.now().saturating_sub(self.heard));
+            let left = self.silence_max().saturating_sub(self.now().saturating_sub(self.heard));
             if left.is_zero() {
                 return Ended::Silent;
             }
@@ -195,12 +177,13 @@ impl Pump {
                 () = sleep(pause), if !pause.is_zero() => self.received(),
                 read = body.next(stream), if pause.is_zero() => match read {
                     Ok(Some(data)) => {
-                        self.take(&data);
+                        self.take_with_titles(&data);
                         came = true;
                     }
                     Ok(None) => {
+                        let was_junk = self.parser.is_none() && self.detector.skipped_bytes() > 0;
                         self.finish();
-                        return Ended::Source;
+                        return if was_junk && self.codec.is_empty() { Ended::Unplayable(Unplayable::NoFrames) } else { Ended::Source };
                     }
                     Err(error) => {
                         self.finish();
@@ -218,7 +201,7 @@ impl Pump {
                 Ok(()) = leases.changed() => {}
             }
             let catalog = catalogs.latest();
-            if let Some(ended) = self.is_over(&catalog) {
+            if let Some(ended) = self.is_over(&catalog).or_else(|| self.unplayable().map(Ended::Unplayable)) {
                 return ended;
             }
             self.follow(&catalog);
@@ -312,11 +295,11 @@ impl Pump {
         self.epoch = writer.epoch();
         writer.begin(&self.origin.content_type);
         writer.handle().set_codec(self.codec.clone());
-        writer.push(self.header.clone());
-        self.title = self.live.take_title(&self.origin.dj).or(self.title.take());
+        self.title = self.live.take_title(&self.origin.dj).or(self.title.take()).or_else(|| self.first_title());
         if let Some(title) = &self.title {
             writer.title(title);
         }
+        writer.push(self.header.clone());
         tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source that waited is on air");
         (self.joins, self.writer) = (true, Some(writer));
     }
@@ -347,6 +330,9 @@ impl Pump {
                 None => return,
             },
         };
+        if !cuts.is_empty() {
+            self.junk = Junk::after(self.skipped_bytes());
+        }
         self.go_on(cuts);
     }
 
@@ -398,6 +384,13 @@ impl Pump {
             let overlap = self.live.with_log(|log| Overlap::new(&self.origin.content_type, log));
             self.overlap = Some((overlap, Instant::now()));
         }
+        if self.title.is_none()
+            && self.is_on_air()
+            && !cuts.is_empty()
+            && let Some(title) = self.first_title()
+        {
+            self.title(&title);
+        }
         if let Some(writer) = &mut self.writer {
             writer.begin(&self.origin.content_type);
         }
@@ -412,15 +405,20 @@ impl Pump {
         let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);
         if header.is_some() || (self.codec.is_empty() && !cuts.is_empty()) {
             self.codec = parser.describe();
-            self.silence_max = silence_max(self.origin.priority, &self.codec);
             if let Some(writer) = &self.writer {
                 writer.handle().set_codec(self.codec.clone());
             }
         }
         self.header = header.cloned().or(self.header.take());
         if let Some(title) = title {
+            let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
+            self.write(cuts.drain(..from).collect());
             self.title(&title);
         }
+        self.write(cuts);
+    }
+
+    fn write(&mut self, mut cuts: Vec<Cut>) {
         let Some(writer) = &mut self.writer else { return };
         if std::mem::take(&mut self.joins) {
             let first = cuts.iter().position(|cut| cut.kind != FrameKind::Continue);
@@ -428,36 +426,5 @@ impl Pump {
             cuts.drain(..first.unwrap_or(cuts.len()));
         }
         writer.push(cuts);
-    }
-
-    fn title(&mut self, title: &str) {
-        self.title = Some(title.to_owned());
-        if let Some(writer) = &mut self.writer {
-            writer.title(title);
-        }
-    }
-}
-
-/// How long a source may send nothing.
-fn silence_max(priority: i32, codec: &str) -> Duration {
-    match priority {
-        TRANSCODER_PRIORITY => TRANSCODER_SILENCE_MAX,
-        _ if codec.contains("flac") => FLAC_SILENCE_MAX,
-        _ => SILENCE_MAX,
-    }
-}
-
-impl std::fmt::Display for Ended {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Source => f.write_str("the source ended"),
-            Self::Broke(error) => write!(f, "{error}"),
-            Self::Silent => f.write_str("the source sent nothing for too long"),
-            Self::Stopped => f.write_str("it was told to end"),
-            Self::Deleted => f.write_str("the mount was deleted"),
-            Self::Revoked => f.write_str("who sends may do so no more"),
-            Self::Overtaken => f.write_str("another source holds the mount"),
-            Self::LeaseLost(why) => write!(f, "the claim was lost and could not be made anew: {why}"),
-        }
     }
 }

@@ -37,6 +37,7 @@ impl SilenceMeter {
         let format = match Container::of_mime(content_type) {
             Container::Mp3 => "-f mp3",
             Container::Adts => "-f aac",
+            Container::Flac => "-f flac",
             _ => "",
         };
         let task = tokio::spawn(async move {

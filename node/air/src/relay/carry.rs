@@ -74,7 +74,7 @@ impl Puller<'_> {
                 if matches!(ended, Ended::Overtaken | Ended::Deleted) {
                     self.claimed = None;
                 }
-                let may_go_on = matches!(ended, Ended::Source | Ended::Broke(_) | Ended::Silent);
+                let may_go_on = matches!(ended, Ended::Source | Ended::Broke(_) | Ended::Silent | Ended::Unplayable(_));
                 if may_go_on { After::Again } else { After::Over }
             }
         }

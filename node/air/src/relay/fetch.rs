@@ -21,6 +21,7 @@ use super::{
     error::FetchError,
     hls::Hls,
 };
+use crate::origin::encode_title;
 
 /// URLs that are asked for one stream: a playlist, one in it, and some that do not answer.
 const STEPS_MAX: usize = 10;
@@ -170,7 +171,8 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
                     }
                 }
                 Part::Block(block) => {
-                    let said = title_of(&block).filter(|said| title.as_ref() != Some(said));
+                    let said = title_of(&block, None).map(|said| encode_title(&said));
+                    let said = said.filter(|said| title.as_ref() != Some(said));
                     if let Some(said) = said {
                         title = Some(said.clone());
                         // One that finds no room is followed by others.

@@ -78,6 +78,13 @@ impl Visit {
         self
     }
 
+    /// The listener leaves its mount, and comes to this one.
+    pub(crate) fn moves_to(&mut self, mount: &MountName) {
+        self.announce(Topic::ListenerOut, Details::default());
+        self.listener = self.reporter.as_ref().map(|reporter| (reporter.listener_id(), mount.clone()));
+        self.announce(Topic::ListenerIn, Details::default());
+    }
+
     /// It was sent so much more sound.
     pub(crate) fn sent(&mut self, bytes: u64) {
         self.sent_bytes += bytes;

@@ -78,7 +78,7 @@ pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
 }
 
 /// Whether checking a hash takes no time.
-pub(crate) fn is_quick(hash: &str) -> bool {
+pub fn is_quick(hash: &str) -> bool {
     matches!(Form::parse(hash), Ok(Form::Quick { .. }))
 }
 

@@ -2,7 +2,10 @@
 
 use std::pin::Pin;
 
-use autoradio_proto::peer::{FrameBatch, HeadReply, HeadRequest, SetTitleReply, SetTitleRequest, SubscribeRequest};
+use autoradio_proto::peer::{
+    FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
+    SubscribeRequest,
+};
 use tokio_stream::Stream;
 use tonic::Status;
 
@@ -16,6 +19,8 @@ pub trait FabricService: Send + Sync + 'static {
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status>;
     /// Where this node's log of a mount ends, and whether its source is alive.
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status>;
+    /// Lists this node's listeners of a mount, or disconnects or moves them.
+    async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status>;
     /// Sets a mount's title, on its origin.
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status>;
 }

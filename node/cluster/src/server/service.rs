@@ -6,8 +6,8 @@ use autoradio_machine::{Command, NodeId};
 use autoradio_proto::peer::{
     AnnouncementsRequest, Call, CertifyReply, CertifyRequest, CertifyServerRequest, ExamineReply, ExamineRequest,
     HandOverReply, HandOverRequest, HeadReply, HeadRequest, KeepAliveReply, KeepAliveRequest, LeaseLeftReply,
-    LeaseLeftRequest, LoadReport, ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReadIndexReply,
-    ReadIndexRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
+    LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest, RaftReply,
+    RaftRequest, ReadIndexReply, ReadIndexRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, Proposed, RpcKind};
 use tokio_util::sync::CancellationToken;
@@ -184,6 +184,11 @@ impl Peer for PeerService {
     async fn hand_over(&self, request: Request<HandOverRequest>) -> Result<Response<HandOverReply>, Status> {
         let is_tls = Met::of(request.extensions()).is_some_and(|met| met.caller.tls.is_some());
         certificates::answer_hand_over(&self.raft, self.let_in(&request)?, is_tls).map(Response::new)
+    }
+
+    async fn listeners(&self, request: Request<ListenersRequest>) -> Result<Response<ListenersReply>, Status> {
+        self.let_in(&request)?;
+        Ok(Response::new(self.fabric.listeners(request.into_inner()).await?))
     }
 
     async fn set_title(&self, request: Request<SetTitleRequest>) -> Result<Response<SetTitleReply>, Status> {

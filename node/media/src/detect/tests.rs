@@ -40,12 +40,15 @@ fn what_comes_is_what_counts() {
         (aac(), Container::Adts, "audio/aac"),
         (ogg, Container::Ogg, "application/ogg"),
         (webm(), Container::WebM, "video/webm"),
+        (crate::flac::tests::flac(50), Container::Flac, "audio/flac"),
     ] {
         for announced in
             ["audio/mpeg", "audio/aacp", "audio/ogg", "audio/webm", "application/octet-stream", "text/plain"]
         {
             let (_, plain) = detect(right, &stream, 1_400);
             assert!(!plain.is_empty());
+            let tagged = [&b"ID3\x04\0\0\0\0\x10\0"[..], &mp3()[..2048], &stream].concat();
+            assert_eq!(detect(announced, &tagged, 7).1, plain, "{right} as {announced}, after a tag");
             for piece in [100, 1_400, 16_384] {
                 let (found, frames) = detect(announced, &stream, piece);
                 let wanted = if Container::of_mime(announced) == container { announced } else { right };
@@ -63,14 +66,30 @@ fn what_is_strange_passes_as_it_is() {
     assert!(Detector::new("application/x-own").push(&Bytes::from_static(b"a")).is_some());
     let (found, frames) = detect("application/x-own", &noise, 1_000);
     assert_eq!((found.as_str(), frames.len()), ("application/x-own", noise.len()));
-    let (found, frames) = detect("audio/mpeg", &noise, 1_000);
-    assert_eq!(found, "audio/mpeg");
-    assert!(frames.len() > 100_000, "players are left to find out: {}", frames.len());
+    let ts = [&[0x47][..], &mp3()[..187]].concat().repeat(9);
+    assert_eq!(detect("audio/mpeg", &ts, 100), ("video/mp2t".into(), ts));
     // A cover picture before the first frame is not strange.
     let size = 500_000_u32;
     let tag = [&b"ID3\x04\0\0"[..], &[0, (size >> 14) as u8 & 127, (size >> 7) as u8 & 127, size as u8 & 127]].concat();
     let tagged = [tag, vec![0; size as usize], mp3()].concat();
     assert_eq!(detect("audio/mpeg", &tagged, 1_400), ("audio/mpeg".into(), mp3()));
+}
+
+#[test]
+fn what_nobody_could_play_is_said_to_be_so() {
+    let headless = opus(7, "Song", 2_000).slice(47..);
+    for (stream, why) in [
+        (Bytes::from("<html>".repeat(20_000)), Unplayable::NoFrames),
+        (headless, Unplayable::NoFrames),
+        (Bytes::from_static(b"RIFF\xff\xff\xff\xffWAVEfmt "), Unplayable::FileFormat("WAV".into())),
+        (Bytes::from_static(b"\0\0\0\x1cftypM4A "), Unplayable::FileFormat("MP4".into())),
+    ] {
+        for announced in ["audio/mpeg", "application/ogg", "application/octet-stream", ""] {
+            let mut detector = Detector::new(announced);
+            assert!(detector.push(&stream).is_none());
+            assert_eq!(detector.unplayable(), Some(why.clone()), "{announced}");
+        }
+    }
 }
 
 proptest! {

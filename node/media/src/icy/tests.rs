@@ -83,3 +83,15 @@ proptest! {
         prop_assert_eq!(got, audio);
     }
 }
+
+#[test]
+fn an_address_is_a_field_of_its_own_and_nothing_else_is() {
+    let mut inserter = IcyInserter::new(1);
+    let mut told = |text, url| {
+        let sent = inserter.insert(&Bytes::from_static(b"x"), Some(&Title { text, url }.encode())).concat();
+        String::from_utf8_lossy(&sent[2..]).trim_end_matches('\0').to_owned()
+    };
+    assert_eq!(told("Don't", "http://a/';b"), "StreamTitle='Don't';StreamUrl='http://a/%27;b';");
+    assert_eq!(told("Next", ""), "StreamTitle='Next';StreamUrl='';");
+    assert_eq!(told("A';StreamUrl='x", ""), "StreamTitle='A’;StreamUrl=’x';");
+}

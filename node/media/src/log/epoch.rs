@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::EpochStart;
-use crate::{Frame, FrameKind};
+use crate::{Container, Frame, FrameKind};
 
 /// Where no frame says how long it plays, all count as so many bits a second: a burst of them is Icecast's 64 KiB.
 const NOMINAL_BITS_PER_S: u64 = 128_000;
@@ -12,6 +12,7 @@ const NOMINAL_BITS_PER_S: u64 = 128_000;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Epoch {
     pub(super) start: EpochStart,
+    pub(super) container: Container,
     frames: usize,
     /// How long the frames play that say so.
     duration_us: u64,
@@ -21,7 +22,7 @@ pub(super) struct Epoch {
 
 impl Epoch {
     pub(super) fn new(start: EpochStart) -> Self {
-        Self { start, frames: 0, duration_us: 0, audio_bytes: 0 }
+        Self { container: Container::of_mime(&start.content_type), start, frames: 0, duration_us: 0, audio_bytes: 0 }
     }
 
     pub(super) fn add(&mut self, frame: &Frame) {

@@ -29,8 +29,8 @@ impl MountLog {
         self.epochs.get(at).filter(|known| known.start.epoch == epoch)
     }
 
-    pub(super) fn container(&self, epoch: u64) -> Option<Container> {
-        self.epoch_start(epoch).map(|start| Container::of_mime(&start.content_type))
+    pub(crate) fn container(&self, epoch: u64) -> Option<Container> {
+        self.epoch(epoch).map(|known| known.container)
     }
 
     /// How long a frame plays, or how long it counts for where its epoch's frames do not say.
@@ -98,9 +98,14 @@ impl MountLog {
         self.header.clone()
     }
 
-    /// What becomes another one with this frame, for who listens already: only where a chain begins.
+    /// What becomes another one with this frame, for who listens already: where a chain begins, and in AAC anywhere.
     #[must_use]
     pub fn change(&self, frame: &Frame) -> Option<Change> {
+        if frame.kind == FrameKind::Join && self.container(frame.position.epoch) == Some(Container::Adts) {
+            let at = self.frames.partition_point(|other| other.position < frame.position);
+            let before = self.frames.range(..at).rfind(|before| before.kind != FrameKind::Title)?;
+            return Change::between_adts(&before.data, &frame.data);
+        }
         if frame.kind != FrameKind::Header {
             return None;
         }
@@ -125,7 +130,7 @@ impl MountLog {
         let wanted = content_type(self.newest?.epoch);
         let (mut behind_us, mut best) = (0, None);
         for frame in self.frames.iter().rev() {
-            if content_type(frame.position.epoch) != wanted {
+            if content_type(frame.position.epoch) != wanted || frame.position.epoch < self.joins_from {
                 break;
             }
             behind_us += self.plays_us(frame);
@@ -141,6 +146,26 @@ impl MountLog {
         }
         let first = best?;
         Some(JoinPoint { first, header: self.header_for(first) })
+    }
+
+    /// How far back from the newest frame a burst reaches that ends at `upto`, plays so long and has so many bytes, in microseconds.
+    #[must_use]
+    pub fn burst_us(&self, upto: Position, least_us: u64, least_bytes: usize) -> u64 {
+        let (mut after_us, mut us, mut bytes) = (0, 0, 0);
+        for frame in
+            self.frames.iter().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue))
+        {
+            if us >= least_us && bytes >= least_bytes {
+                break;
+            }
+            if frame.position > upto {
+                after_us += self.plays_us(frame);
+            } else {
+                us += self.plays_us(frame);
+                bytes += frame.data.len();
+            }
+        }
+        after_us + us
     }
 
     /// The title in force, in UTF-8.

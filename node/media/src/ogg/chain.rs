@@ -5,8 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     codec::Codec,
-    page::{Page, pages},
+    comments,
+    page::{Marks, Page, pages},
 };
+use crate::text::{TITLE_BYTES_MAX, start_of};
 
 /// Logical streams in a chain: sound, pictures, an index and some languages; Icecast's users have one or two.
 pub(crate) const STREAMS_MAX: usize = 8;
@@ -16,6 +18,13 @@ const PACKETS_MAX: usize = 64;
 const SETUP_INDEX: usize = 2;
 /// FLAC's flag of the last metadata block (in each block's first byte).
 const FLAC_LAST: u8 = 0x80;
+/// The type of FLAC's block of comments, and where its first packet says how many follow.
+const FLAC_COMMENTS: u8 = 4;
+const FLAC_HEADER_COUNT: std::ops::Range<usize> = 7..9;
+/// Samples that a decoder of Opus leaves out at the start (RFC 7845 §5.1).
+const OPUS_PRE_SKIP: std::ops::Range<usize> = 10..12;
+/// What one page holds, and what is kept of a header packet: beyond it are only pictures and padding.
+const PAGE_BODY_BYTES_MAX: usize = 255 * 255;
 
 /// A packet that stands among a stream's headers and is none.
 #[derive(Debug, PartialEq, Eq)]
@@ -54,6 +63,8 @@ impl Stream {
                 self.partial.clear();
             }
             self.partial.extend_from_slice(piece.data);
+            // The title may stand after a cover.
+            self.partial.truncate(if self.headers.len() == 1 { super::HEADER_BYTES_MAX } else { PAGE_BODY_BYTES_MAX });
             if piece.ends {
                 self.take_packet()?;
             }
@@ -121,35 +132,36 @@ impl Stream {
 
     /// `ARTIST - TITLE` of the comment header, or the one that is there (Vorbis I §5.2.1).
     pub(crate) fn title(&self) -> Option<String> {
-        let mut rest = self.comments()?;
-        take_string(&mut rest)?;
-        let (count, mut fields) = rest.split_at_checked(4)?;
-        let count = u32::from_le_bytes(count.try_into().ok()?);
-        let (mut artist, mut title) = (None, None);
-        // A count that is too large ends with the bytes.
-        for _ in 0..count {
-            let Some(field) = take_string(&mut fields) else { break };
-            let text = String::from_utf8_lossy(field);
-            match text.split_once('=') {
-                Some((name, value)) if name.eq_ignore_ascii_case("artist") => artist = Some(value.to_owned()),
-                Some((name, value)) if name.eq_ignore_ascii_case("title") => title = Some(value.to_owned()),
-                _ => {}
-            }
-        }
-        match (artist.filter(|text| !text.is_empty()), title.filter(|text| !text.is_empty())) {
-            (Some(artist), Some(title)) => Some(format!("{artist} - {title}")),
-            (artist, title) => title.or(artist),
-        }
+        comments::title_of(self.comments()?)
     }
-}
 
-/// A string with its length in front.
-fn take_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (len, after) = rest.split_at_checked(4)?;
-    let len = usize::try_from(u32::from_le_bytes(len.try_into().ok()?)).ok()?;
-    let (text, after) = after.split_at_checked(len)?;
-    *rest = after;
-    Some(text)
+    /// Its header pages made anew, for the middle of a stream, with no other comment than this title and no pictures. `None` for what
+    /// is no sound.
+    pub(crate) fn retitled(&self, title: &str, serial: u32) -> Option<Vec<Bytes>> {
+        let (mut first, mut rest) = (self.headers.first()?.clone(), self.headers.get(SETUP_INDEX..)?);
+        let comments = comments::with_title(start_of(title, TITLE_BYTES_MAX));
+        let second = match self.codec {
+            // With its framing bit.
+            Codec::Vorbis { .. } => [b"\x03vorbis", &comments[..], &[1]].concat(),
+            Codec::Opus { .. } => {
+                first.get_mut(OPUS_PRE_SKIP)?.fill(0);
+                [b"OpusTags", &comments[..]].concat()
+            }
+            Codec::Flac { .. } => {
+                first.get_mut(FLAC_HEADER_COUNT)?.copy_from_slice(&1u16.to_be_bytes());
+                rest = &[];
+                let [_, len @ ..] = (comments.len() as u32).to_be_bytes();
+                [&[FLAC_LAST | FLAC_COMMENTS][..], &len, &comments].concat()
+            }
+            Codec::Speex { .. } => comments,
+            Codec::Theora { .. } | Codec::Skeleton | Codec::Unknown => return None,
+        };
+        let page = |(sequence, packet): (u32, &Vec<u8>)| {
+            let page = (packet.len() < PAGE_BODY_BYTES_MAX).then(|| Page::of(0, serial, sequence, &[packet]))?;
+            Some(page.with(Marks { bos: sequence == 0, ..page.marks }))
+        };
+        (0..).zip([&first, &second].into_iter().chain(rest)).map(page).collect()
+    }
 }
 
 /// The streams of a header frame.

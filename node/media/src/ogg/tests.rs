@@ -124,11 +124,10 @@ fn a_new_chain_has_its_own_header() {
 fn headers_have_a_bound() {
     let mut parser = OggParser::default();
     parser.push(&page(2, 0, 7, 0, &[&opus_head(2, 56)]));
-    for sequence in 1..100 {
+    for sequence in 1..50 {
         parser.push(&raw_page(1, -1, 7, sequence, &[255; 255], &[0; 255 * 255]));
     }
-    assert!(matches!(parser.state, State::Idle));
-    assert!(parser.skipped_bytes() > HEADER_BYTES_MAX as u64);
+    assert!(matches!(parser.state, State::Headers { data, .. } if data.len() < HEADER_BYTES_MAX + 66_000));
 }
 
 #[test]
@@ -197,4 +196,24 @@ fn flac_headers_end_with_the_first_audio_frame() {
     let kinds: Vec<_> = cuts.iter().map(|cut| (cut.kind, cut.duration_us)).collect();
     assert_eq!(kinds, [(FrameKind::Header, 0), (FrameKind::Join, 92_879), (FrameKind::Join, 92_880)]);
     assert_eq!(parser.describe(), "ogg flac 44100 Hz stereo");
+}
+
+/// A song with a cover of a megabyte was not heard at all.
+#[test]
+fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
+    for (cover_pages, is_kept) in [(22, true), (40, false)] {
+        let mut tags = opus_tags("Song");
+        tags.resize(cover_pages * 255 * 255, b'c');
+        let mut pages = vec![page(2, 0, 7, 0, &[&opus_head(2, 56)])];
+        pages.extend(
+            (1..).zip(tags.chunks(255 * 255)).map(|(n, part)| raw_page(u8::from(n > 1), -1, 7, n, &[255; 255], part)),
+        );
+        pages.push(raw_page(1, 0, 7, pages.len() as u32, &[0], &[]));
+        let header = pages.concat();
+        pages.push(page(0, 960, 7, pages.len() as u32, &[OPUS_20_MS]));
+        let cuts = cuts(&pages.concat().into());
+        assert_eq!(cuts.iter().map(|cut| cut.kind).collect::<Vec<_>>(), [FrameKind::Header, FrameKind::Join]);
+        assert!(if is_kept { cuts[0].data == header } else { cuts[0].data.len() < 200 });
+        assert_eq!(streams(&cuts[0].data)[0].title().as_deref(), Some("Song"));
+    }
 }

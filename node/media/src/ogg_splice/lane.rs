@@ -11,7 +11,7 @@ pub(super) struct Lane {
     /// Its headers, those that the source sent last.
     stream: Stream,
     pub(super) serial_in: u32,
-    serial_out: u32,
+    pub(super) serial_out: u32,
     /// What is added to the source's page sequence numbers; known from the first page. A page that the source left
     /// out is missing in what goes out too.
     sequence_offset: Option<u32>,
@@ -81,6 +81,13 @@ impl Lane {
             stream: stream.clone(),
             ..self.clone()
         }
+    }
+
+    /// Goes on as a new stream with this title; gives its header pages. Its time runs on.
+    pub(super) fn retitle(&mut self, title: &str, serial_out: u32) -> Option<Vec<Bytes>> {
+        let pages = self.stream.retitled(title, serial_out)?;
+        (self.serial_out, self.sequence_offset, self.next_sequence) = (serial_out, None, pages.len() as u32);
+        Some(pages)
     }
 
     fn end_units(&self) -> i64 {

@@ -9,7 +9,7 @@ fn content_types_choose_the_parser() {
         ("audio/aacp", "Adts"),
         ("application/ogg", "Ogg"),
         ("video/webm", "Webm"),
-        ("audio/flac", "Raw"),
+        ("audio/ac3", "Raw"),
         ("", "Raw"),
     ] {
         let parser = format!("{:?}", Parser::new(content_type));
@@ -19,7 +19,7 @@ fn content_types_choose_the_parser() {
 
 #[test]
 fn an_unknown_codec_passes_as_bytes() {
-    let mut parser = Parser::new("audio/flac");
+    let mut parser = Parser::new("audio/ac3");
     let bytes = Bytes::from((0..40_000u32).map(|n| n as u8).collect::<Vec<_>>());
     let cuts = parser.push(&bytes);
     assert_eq!(cuts.iter().map(|cut| cut.data.len()).collect::<Vec<_>>(), [16_384, 16_384, 7_232]);

@@ -63,3 +63,22 @@ fn the_log_takes_what_the_splicer_gives() {
     splicer.push(cut(b"a")).into_iter().for_each(|frame| log.append(frame).unwrap());
     assert_eq!(log.after(Some(Position { epoch: 4, seq: 0 }), 100).unwrap().len(), 2);
 }
+
+#[test]
+fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
+    use crate::ogg::{
+        pages, streams,
+        tests::{cuts, opus},
+    };
+    let mut splicer = Splicer::new(1, "audio/ogg", &MountLog::new(crate::LogLimits::default()));
+    let mut frames = Vec::new();
+    for (cut, title) in cuts(&opus(7, "Own", 3)).into_iter().zip(["Own", "Own", "Fresh", "Fresh"]) {
+        splicer.title(title);
+        frames.extend(splicer.push(cut));
+    }
+    let titles: Vec<_> = frames.iter().flat_map(|frame| streams(&frame.data)).filter_map(|it| it.title()).collect();
+    assert_eq!(titles, ["Own", "Fresh"]);
+    let marks = frames.iter().flat_map(|frame| pages(&frame.data)).map(|page| page.marks);
+    let marks: Vec<_> = marks.map(|marks| (marks.serial, marks.sequence, marks.granule)).collect();
+    assert_eq!(marks[2..], [(7, 2, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 9_600), (8, 3, 14_400)]);
+}

@@ -13,7 +13,14 @@ fn text(bytes: &[u8]) -> String {
 
 fn listener(ice: &[(&str, &str)], mount: &Mount, icy_metadata: bool) -> String {
     let ice = ice.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
-    text(&listener_head(&ListenerAnswer { date: DATE, content_type: "audio/mpeg", ice: &ice, mount, icy_metadata }))
+    text(&listener_head(&ListenerAnswer {
+        bitrate_bits_per_s: 0,
+        date: DATE,
+        content_type: "audio/mpeg",
+        ice: &ice,
+        mount,
+        icy_metadata,
+    }))
 }
 
 #[test]
@@ -31,6 +38,7 @@ fn listeners() {
     Connection: Close
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Content-Type: audio/mpeg
+    Accept-Ranges: none
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache
@@ -50,6 +58,7 @@ fn listeners() {
     Connection: Close
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Content-Type: audio/mpeg
+    Accept-Ranges: none
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache

@@ -1,7 +1,12 @@
 //! From bytes to a [`RequestHead`].
 
+use encoding_rs::Encoding;
+
 use super::{HeadResult, MAX_HEAD_BYTES, MAX_HEADERS, RequestHead, Version};
-use crate::target::{parse_target, to_text};
+use crate::{
+    charset::{self, to_text},
+    target::parse_target,
+};
 
 /// Empty lines that are skipped before the request line (RFC 9112 §2.2 asks for at least one).
 const MAX_LEADING_NEWLINES: usize = 4;
@@ -13,11 +18,17 @@ type Refused = (u16, &'static str);
 /// Reads a head from the start of a connection's bytes. Pure and cheap enough to be called after each read.
 ///
 /// Lenient: any method, `HTTP/1.0`, `HTTP/1.1` and `ICE/1.0`, bare line feeds, blanks inside the target (encoders
-/// that do not escape titles), no `Host` from sources. Strict where two readers could disagree on where a message
+/// that do not escape titles), no `Host`. Strict where two readers could disagree on where a message
 /// ends: blanks before a colon, bare carriage returns, NUL, two lengths, length and chunks, two hosts.
 #[must_use]
 pub fn parse_head(bytes: &[u8]) -> HeadResult {
-    match read(bytes) {
+    parse_head_in(bytes, None)
+}
+
+/// As [`parse_head`], for a mount whose charset may be set: titles and names that are not UTF-8 are read in that.
+#[must_use]
+pub fn parse_head_in(bytes: &[u8], charset: Option<&str>) -> HeadResult {
+    match read(bytes, charset.and_then(|name| charset::named(name.as_bytes()))) {
         Ok(Some((head, body_offset))) => HeadResult::Head { head, body_offset },
         Ok(None) if bytes.len() >= MAX_HEAD_BYTES => {
             HeadResult::Bad { status: 431, reason: "the request's head is longer than 16 KiB" }
@@ -27,7 +38,7 @@ pub fn parse_head(bytes: &[u8]) -> HeadResult {
     }
 }
 
-fn read(bytes: &[u8]) -> Result<Option<(RequestHead, usize)>, Refused> {
+fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(RequestHead, usize)>, Refused> {
     let window = bytes.get(..MAX_HEAD_BYTES).unwrap_or(bytes);
     let blank = window.iter().take_while(|b| matches!(b, b'\r' | b'\n')).take(MAX_LEADING_NEWLINES * 2).count();
     let rest = window.get(blank..).unwrap_or_default();
@@ -44,8 +55,8 @@ fn read(bytes: &[u8]) -> Result<Option<(RequestHead, usize)>, Refused> {
         Err(_) => return Err((400, "a header line is malformed")),
     };
     let headers: Vec<(String, String)> =
-        raw.iter().map(|h| (h.name.to_ascii_lowercase(), to_text(h.value, None).trim().to_owned())).collect();
-    let decoded = parse_target(target).map_err(|reason| (400, reason))?;
+        raw.iter().map(|h| (h.name.to_ascii_lowercase(), to_text(h.value, usual).trim().to_owned())).collect();
+    let decoded = parse_target(target, usual).map_err(|reason| (400, reason))?;
     let head = RequestHead {
         method: to_text(method, None),
         target: to_text(target, None),
@@ -130,11 +141,6 @@ fn check_host(head: &RequestHead) -> Result<(), Refused> {
     let hosts = head.headers.iter().filter(|(n, _)| n == "host").count();
     if hosts > 1 {
         return Err((400, "there are two Host headers"));
-    }
-    // RFC 9112 §3.2 asks for it; sources and old players are let off.
-    let may_lack = head.version != Version::Http11 || matches!(head.method.as_str(), "SOURCE" | "PUT" | "OPTIONS");
-    if hosts == 0 && !may_lack {
-        return Err((400, "an HTTP/1.1 request needs a Host header"));
     }
     if head.headers.iter().filter(|(n, _)| n == "authorization").count() > 1 {
         return Err((400, "there are two Authorization headers"));

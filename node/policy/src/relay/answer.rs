@@ -6,8 +6,10 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use url::{Position, Url};
 
 use crate::{
-    head::{MAX_HEAD_BYTES, MAX_HEADERS, first, ice_of, mime_type},
-    target::{percent_decode, to_text},
+    charset::{self, to_text},
+    head::{MAX_HEAD_BYTES, MAX_HEADERS, bounded_text, first, ice_of, mime_type},
+    route::{MAX_TITLE_BYTES, NewTitle},
+    target::percent_decode,
 };
 
 /// What SHOUTcast begins with in place of a version.
@@ -16,6 +18,7 @@ const ICY: &[u8] = b"ICY ";
 const ICY_AS: &[u8] = b"HTTP/1.0 ";
 /// What says how the stream is framed, or is meant for people at the server's page, says nothing of the programme.
 const NOT_ICE: [&str; 4] = ["metaint", "notice1", "notice2", "reset"];
+const BEFORE_URL: &[u8] = b"';StreamUrl='";
 const BEFORE_TITLE: &[u8] = b"StreamTitle='";
 
 /// What the bytes read so far are.
@@ -164,15 +167,18 @@ pub fn shown(url: &Url) -> String {
 
 /// The title in a block of ICY metadata (`StreamTitle='…';StreamUrl='…';`), in whatever charset; `None` where it says none.
 #[must_use]
-pub fn title_of(block: &[u8]) -> Option<String> {
+pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<NewTitle> {
     let find = |text: &[u8], what: &[u8]| text.windows(what.len()).position(|there| there == what);
     let from = find(block, BEFORE_TITLE)? + BEFORE_TITLE.len();
     let rest = block.get(from..)?;
     let rest = rest.split(|byte| *byte == 0).next().unwrap_or_default();
     // A title may have `';` in it, and the last one ends the URL where there is one.
     let end = find(rest, b"';Stream").or_else(|| rest.windows(2).rposition(|there| there == b"';"));
-    let title = to_text(rest.get(..end.unwrap_or(rest.len())).unwrap_or_default(), None);
-    Some(title.chars().filter(|c| !c.is_control()).collect::<String>().trim().to_owned())
+    let (title, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
+    let url = after.strip_prefix(BEFORE_URL).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
+    let usual = charset.and_then(|name| charset::named(name.as_bytes()));
+    let text = |bytes| bounded_text(to_text(bytes, usual).trim(), MAX_TITLE_BYTES);
+    Some(NewTitle { text: text(title), url: text(url) })
 }
 
 #[cfg(test)]
@@ -219,7 +225,9 @@ mod tests {
 
     #[test]
     fn titles() {
-        let title = |block: &[u8]| title_of(block);
+        let title = |block: &[u8]| title_of(block, None).map(|title| title.text);
+        let both = title_of(b"StreamTitle='\xdf';StreamUrl='http://x/';", Some("cp1251")).unwrap();
+        assert_eq!((both.text.as_str(), both.url.as_str()), ("Я", "http://x/"));
         assert_eq!(title(b"StreamTitle='A - B';StreamUrl='http://x/?a';\0\0").as_deref(), Some("A - B"));
         assert_eq!(title(b"StreamTitle='Rock 'n'; Roll';\0").as_deref(), Some("Rock 'n'; Roll"));
         assert_eq!(title(b"StreamTitle='';").as_deref(), Some(""));

@@ -21,7 +21,10 @@ fn decide(text: &str) -> String {
         Route::Playlist { mount, kind, head_only } => {
             format!("playlist {mount} {kind:?}{}", if head_only { " head" } else { "" })
         }
-        Route::Metadata { mount, title, password } => format!("title {mount} {title:?} {password:?}"),
+        Route::Metadata { title: None, .. } => "no title".into(),
+        Route::Metadata { mount, title: Some(title), password } => {
+            format!("title {mount} {:?} {password:?}", title.text)
+        }
         Route::Options => "options".into(),
         Route::Poke => "poke".into(),
         Route::Http => "http".into(),
@@ -108,8 +111,6 @@ fn real_players_and_title_senders() {
         ("kitchen radio", "GET /live.mp3 HTTP/1.0|Icy-MetaData: 1", "listen /live.mp3"),
         ("head", "HEAD /live.mp3 HTTP/1.0", "listen /live.mp3 head"),
         ("relayed", "GET /_stream/live.mp3 HTTP/1.0", "listen /live.mp3 passthrough"),
-        ("an old link", "GET /live.mp3/; HTTP/1.0", "listen /live.mp3"),
-        ("a directory's link", "GET /live.mp3/;stream.mp3 HTTP/1.0", "listen /live.mp3"),
         (
             "libshout title",
             "GET /admin/metadata?mode=updinfo&mount=/live.mp3&song=Nina+Simone&charset=UTF-8 HTTP/1.0|User-Agent: libshout/2.4.6",
@@ -130,7 +131,8 @@ fn real_players_and_title_senders() {
             "GET /admin/metadata?mode=updinfo&mount=/a.mp3&title=B%0A HTTP/1.0",
             "title /a.mp3 \"B\" None",
         ),
-        ("no title", "GET /admin/metadata?mode=updinfo&mount=/a.mp3 HTTP/1.0", "title /a.mp3 \"\" None"),
+        ("no title", "GET /admin/metadata?mode=updinfo&mount=/a.mp3 HTTP/1.0", "no title"),
+        ("an empty title", "GET /admin/metadata?mode=updinfo&mount=/a.mp3&song= HTTP/1.0", "title /a.mp3 \"\" None"),
     ] {
         assert_eq!(decide(head), expected, "{who}");
     }

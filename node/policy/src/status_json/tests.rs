@@ -23,7 +23,7 @@ const SERVER: IcecastServer<'_> = IcecastServer {
 };
 
 fn icecast(it: &Example) -> Value {
-    serde_json::from_str(&icecast_status_json(&it.view, &SERVER).for_host("radio.test")).unwrap()
+    serde_json::from_str(&icecast_status_json(&it.view, &SERVER).for_host("http", "radio.test")).unwrap()
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn only_the_host_is_put_in_for_each_who_asks() {
     it.load(2).mounts.get_mut(&crate::example::name("/a.mp3")).unwrap().title = title.into();
     let page = icecast_status_json(&it.view, &SERVER);
     for host in ["radio.test", "[2001:db8::1]:8000"] {
-        let read: Value = serde_json::from_str(&page.for_host(host)).unwrap();
+        let read: Value = serde_json::from_str(&page.for_host("http", host)).unwrap();
         assert_eq!(read["icestats"]["host"], host);
         assert_eq!(read["icestats"]["source"]["listenurl"], format!("http://{host}/a.mp3"));
         assert_eq!(read["icestats"]["source"]["title"], " \\u0001\\u0001 \\", "nothing else is replaced");

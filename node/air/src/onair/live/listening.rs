@@ -21,6 +21,8 @@ pub struct Listening {
     /// Whether the listener hears only the first of several chains.
     one_chain: bool,
     is_probe: bool,
+    /// What its next burst has at least.
+    burst_bytes: usize,
     way: Way,
     sealed: watch::Receiver<Sealed>,
 }
@@ -30,13 +32,20 @@ impl Listening {
         let way = Way::AsSent;
         live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
         let sealed = live.line(way).sealed.subscribe();
-        Self { live, one_chain: false, is_probe: false, way, sealed }
+        Self { live, one_chain: false, is_probe: false, burst_bytes: 0, way, sealed }
     }
 
     /// For who hears only the first of several chains, if that is so: he is sent one.
     #[must_use]
     pub fn with_one_chain(mut self, one_chain: bool) -> Self {
         self.one_chain = one_chain;
+        self
+    }
+
+    /// For whose first burst is to have so many bytes, however long they play.
+    #[must_use]
+    pub fn with_burst_bytes(mut self, bytes: usize) -> Self {
+        self.burst_bytes = bytes;
         self
     }
 
@@ -73,16 +82,19 @@ impl Listening {
         // A log that does not come up to now is better than none.
         let _late = timeout(CURRENT_LIMIT, self.current(elsewhere)).await;
         let burst_us = u64::try_from(burst.as_micros()).unwrap_or(u64::MAX);
+        let least = (burst_us, std::mem::take(&mut self.burst_bytes));
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();
             self.choose();
-            if let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, burst_us)) {
+            if let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least)) {
                 return Some(joined);
             }
             if self.sealed.look(|sealed| sealed.ended) || appends.changed().await.is_err() {
                 return None;
             }
+            // What came may be the oldest frames of a copy that has only now begun.
+            let _late = timeout(CURRENT_LIMIT, self.current(false)).await;
         }
     }
 

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
-use autoradio_media::{Cut, Detector, Parser, Splicer};
+use autoradio_media::{Cut, Detector, Parser, Splicer, icy::IcyExtractor};
 use autoradio_policy::answer::Refuse;
 use autoradio_process::backoff::Backoff;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::{Login, Pump, silence_max};
+use super::{Login, Pump};
 use crate::{
     onair::{LiveMount, Seat},
     origin::{Claims, Writer, seize},
@@ -34,27 +34,28 @@ pub(crate) struct SavedPump {
     header: Option<Cut>,
     title: Option<String>,
     joins: bool,
+    icy: Option<IcyExtractor>,
     codec: String,
 }
 
 impl Pump {
     /// Leaves its place on this node, and not its claim.
     pub(crate) fn save(self) -> SavedPump {
-        let Self { origin, login, epoch, writer, detector, parser, header, title, joins, codec, .. } = self;
+        let Self { origin, login, epoch, writer, detector, parser, header, title, joins, icy, codec, .. } = self;
         let (is_on_air, splicer) = (writer.is_some(), writer.and_then(Writer::into_splicer));
-        SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, codec }
+        SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec }
     }
 
     /// Goes on with the next byte, under a new epoch.
     pub(crate) async fn resume(claims: Claims, live: Arc<LiveMount>, seat: Seat, saved: SavedPump) -> Self {
-        let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, codec } =
+        let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec } =
             saved;
-        let silence_max = silence_max(origin.priority, &codec);
         let fresh = Self::start(claims, live, seat, (origin, login), None).await;
-        let mut pump = Self { epoch, detector, parser, header, title, joins, codec, silence_max, ..fresh };
+        let mut pump = Self { epoch, detector, parser, header, title, joins, icy, codec, ..fresh };
         if is_on_air && let Some(writer) = pump.claim_again().await {
             pump.go_on_with(writer, splicer);
         }
+        pump.junk = super::Junk::after(pump.skipped_bytes());
         pump.received();
         pump
     }

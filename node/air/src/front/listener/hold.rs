@@ -1,0 +1,56 @@
+//! Whether a mount is on air for who comes, and how long those who listen wait for a source.
+
+use std::time::Duration;
+
+use autoradio_machine::{Mount, MountName};
+use autoradio_policy::fallback;
+
+use crate::{
+    context::Context,
+    front::{admission::has_source, connection::Front},
+    origin::source_timeout,
+};
+
+/// For so long after a source has left, new listeners are let in to wait with the others: it may be on its way to another node.
+pub(super) const RETURN_LIMIT: Duration = Duration::from_secs(3);
+/// Listeners of a mount that has a fallback are held so long beyond the moment when that begins.
+const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
+
+/// Whether there is something to be heard, or will be in a moment.
+pub(super) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
+    let ctx = front.context();
+    let there = || {
+        has_source(ctx, mount)
+            || !settings.fallback.is_empty()
+            // It is fetched when somebody comes, or about to be.
+            || settings.relay.is_some()
+            || ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent < hold)
+    };
+    // A claim of this node's without a source is one of its former life, in a catalog that may be as old.
+    let is_ours = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| claim.origin.node == ctx.raft.node_id());
+    if !there() || (is_ours && ctx.on_air.get(mount).is_none_or(|live| live.source().is_none())) {
+        front.catch_up().await;
+    }
+    there()
+}
+
+/// Whether somebody holds the mount whose frames may not be in this node's log yet.
+pub(super) fn may_be_old(ctx: &Context, mount: &MountName) -> bool {
+    let epochs = ctx.on_air.get(mount).and_then(|live| Some((live.source()?.epoch, live.newest()?.epoch)));
+    has_source(ctx, mount) && epochs.is_none_or(|(source, logged)| source != logged)
+}
+
+/// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
+pub(super) fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
+    has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
+}
+
+/// How long listeners of this mount are held now.
+pub(super) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
+    // A mount that was made a moment ago may not be in the view yet.
+    let view = ctx.view.now();
+    let hold = view.hold(mount).unwrap_or(view.settings.hold);
+    // What is heard without a source needs a moment to begin, also at another node.
+    let fallback = view.catalog.mounts.get(mount).filter(|mount| !mount.fallback.is_empty());
+    fallback.map_or(hold, |mount| hold.max(fallback::after(mount) + FALLBACK_MARGIN))
+}

@@ -1,0 +1,45 @@
+//! A listener that goes on at another place in its connection: after a pause, or at another mount.
+
+use std::time::Duration;
+
+use autoradio_machine::MountName;
+use autoradio_media::Container;
+use bytes::Buf;
+use tokio::time::timeout;
+
+use super::{Ended, JOIN_LIMIT, Listener, Progress, with_titles};
+use crate::{
+    context::Context,
+    onair::{Joined, Listening},
+};
+
+impl Listener {
+    /// Has it hear another mount once its chunk is written.
+    pub(super) fn move_to(&mut self, ctx: &Context, mount: &MountName) {
+        self.listening = ctx.on_air.listen(mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
+        self.progress.rejoins = true;
+        self.progress.visit.moves_to(mount);
+    }
+}
+
+impl Progress {
+    /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
+    pub(super) async fn rejoin(&mut self, listening: &mut Listening, may_be_old: bool) -> Result<(), Ended> {
+        let joined = timeout(JOIN_LIMIT, listening.join(Duration::ZERO, may_be_old)).await;
+        let Joined { mut burst, start: (chain, header_bytes), number } =
+            joined.map_err(|_| Ended::NoSource)?.ok_or(Ended::Deleted)?;
+        if chain.setup != self.chain.setup || !Container::same_stream(&burst.content_type, &self.content_type) {
+            return Err(Ended::Other);
+        }
+        match (chain == self.chain, Container::of_mime(&self.content_type)) {
+            (true, _) | (_, Container::Flac) => burst.bytes.advance(header_bytes),
+            (_, Container::Ogg) if !self.player.one_chain => {}
+            _ => return Err(Ended::Other),
+        }
+        // Or the player would show the other mount's.
+        burst.title.get_or_insert_default();
+        (self.way, self.number, self.chain, self.rejoins) = (listening.way(), number, burst.chain, false);
+        self.unsent = with_titles(&mut self.icy, &burst);
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! Asking TCP whether the other side of a connection lives, while it sends or takes nothing.
+
+use std::{io, os::fd::AsRawFd, time::Duration};
+
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::TcpStream;
+
+/// A source that is silent is probed so often, and is gone when its machine has not answered for so long.
+const SOURCE_PROBE_EVERY: Duration = Duration::from_secs(2);
+const SOURCE_UNANSWERED_MAX: Duration = Duration::from_secs(10);
+/// A listener is gone when so many tries in a row, and so long a time, have passed without an answer.
+const LISTENER_TRIES_MAX: u8 = 3;
+const LISTENER_UNANSWERED_MS_MAX: u32 = 30_000;
+
+/// Has a source's connection break soon after its line did.
+pub(super) fn watch_source(socket: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(socket);
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(SOURCE_PROBE_EVERY).with_interval(SOURCE_PROBE_EVERY))?;
+    socket.set_tcp_user_timeout(Some(SOURCE_UNANSWERED_MAX))
+}
+
+/// Takes the kernel's time limit off a listener's connection: it also ends one whose player pauses, and answers all the while that it
+/// has no room. [`is_gone`] has to be asked instead.
+pub(super) fn allow_pauses(socket: &TcpStream) -> io::Result<()> {
+    SockRef::from(socket).set_tcp_user_timeout(None)
+}
+
+/// Whether a listener's machine has stopped answering.
+#[allow(unsafe_code, reason = "neither socket2 nor rustix has TCP_INFO")]
+pub(super) fn is_gone(socket: &TcpStream) -> bool {
+    let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;
+    // SAFETY: `tcp_info` is all integers, for which zeros are valid, and the kernel writes at most `len` bytes of it.
+    let (result, info) = unsafe {
+        let mut info: libc::tcp_info = std::mem::zeroed();
+        (
+            libc::getsockopt(
+                socket.as_raw_fd(),
+                libc::IPPROTO_TCP,
+                libc::TCP_INFO,
+                (&raw mut info).cast(),
+                &raw mut len,
+            ),
+            info,
+        )
+    };
+    result == 0
+        && info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
+        && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX
+}

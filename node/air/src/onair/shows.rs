@@ -1,0 +1,121 @@
+//! What every node remembers of each mount's last source, beyond its claim and its log.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::{Catalog, MountName, Origin};
+use tracing_mutex::stdsync::Mutex;
+
+/// How long the status says why a source was refused: time enough to go and look.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(300);
+/// How many of those a load report carries.
+const REFUSALS_MAX: usize = 16;
+const UNPOISONED: &str = "nothing panics while it holds the shows";
+
+/// The time in which one encoder has a mount, over however many connections.
+#[derive(Debug, Default)]
+struct Show {
+    /// The epochs of its last claim but one (0 for none), and of its last.
+    epochs: (u64, u64),
+    /// Dj, program, and the name that it gives the stream. Not the address, which is another after a line was lost.
+    encoder: (String, String, Option<String>),
+    /// Whether it is known that another one was before.
+    follows_another: bool,
+    title: Option<String>,
+    listener_peak: u64,
+    /// Why a source was refused, and when.
+    refused: Option<(String, Instant)>,
+}
+
+/// Each mount's last show. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Shows(Arc<Mutex<BTreeMap<MountName, Show>>>);
+
+impl Shows {
+    fn with<R>(&self, mount: &MountName, f: impl FnOnce(&mut Show) -> R) -> R {
+        f(self.0.lock().expect(UNPOISONED).entry(mount.clone()).or_default())
+    }
+
+    /// Takes in a source's claim.
+    pub(crate) fn claimed(&self, mount: &MountName, epoch: u64, origin: &Origin) {
+        self.with(mount, |show| {
+            if epoch <= show.epochs.1 || origin.is_fallback() {
+                return;
+            }
+            let encoder = (origin.dj.clone(), origin.user_agent.clone(), origin.ice.get("name").cloned());
+            let follows_another = show.epochs.1 > 0;
+            if encoder != show.encoder || !follows_another {
+                *show = Show { encoder, follows_another, refused: show.refused.take(), ..Show::default() };
+            }
+            show.epochs = (show.epochs.1, epoch);
+        });
+    }
+
+    /// Takes in how many listen, and the title of an epoch whose frames come in.
+    pub(crate) fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &str)>) {
+        self.with(mount, |show| {
+            show.listener_peak = show.listener_peak.max(listeners);
+            if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
+                show.title = Some(title.to_owned());
+                show.refused = None;
+            }
+        });
+    }
+
+    /// The title that the source which claimed last begins with, after frames of `logged`, which may be those of a fallback; `None`
+    /// where the log's stays.
+    pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<String> {
+        self.with(mount, |show| match show.epochs.0 {
+            before if before == logged => None,
+            _ => show.title.clone().or(show.follows_another.then(String::new)),
+        })
+    }
+
+    /// Forgets mounts that are no more.
+    pub(crate) fn retain(&self, catalog: &Catalog) {
+        self.0.lock().expect(UNPOISONED).retain(|mount, _| catalog.mounts.contains_key(mount));
+    }
+
+    /// Nobody could play what a source sent.
+    pub(crate) fn refuse(&self, mount: &MountName, why: String) {
+        self.with(mount, |show| show.refused = Some((why, Instant::now())));
+    }
+
+    /// Why sources were refused here lately, unless their mounts have been heard since.
+    #[must_use]
+    pub fn refused(&self) -> BTreeMap<MountName, String> {
+        let lately = |(mount, show): (&MountName, &Show)| {
+            let (why, _) = show.refused.as_ref().filter(|(_, at)| at.elapsed() < REFUSAL_SHOWN)?;
+            Some((mount.clone(), why.clone()))
+        };
+        self.0.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
+    }
+
+    /// The most listeners that the show had in the cluster while this node ran.
+    #[must_use]
+    pub fn listener_peak(&self, mount: &MountName) -> u64 {
+        self.0.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoder_wears_its_own_title_and_no_other() {
+        let (shows, mount) = (Shows::default(), MountName::parse("/a").unwrap());
+        let begins = |epoch, program: &str, logged| {
+            shows.claimed(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
+            shows.first_title(&mount, logged)
+        };
+        assert_eq!(begins(2, "butt", 1), None, "a node that has just started does not know whose it is");
+        shows.heard(&mount, 1, Some((2, "Own")));
+        assert_eq!(begins(3, "butt", 2), None);
+        assert_eq!(begins(5, "butt", 4).as_deref(), Some("Own"), "after a fallback");
+        assert_eq!(begins(6, "Mixxx", 5).as_deref(), Some(""));
+    }
+}

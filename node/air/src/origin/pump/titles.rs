@@ -1,0 +1,54 @@
+//! A source's titles: from outside, from within its sound, and the one that it begins with.
+
+use autoradio_media::{
+    Title,
+    icy::{IcyExtractor, Part},
+};
+use autoradio_policy::{relay::title_of, route::NewTitle};
+use bytes::Bytes;
+
+use super::Pump;
+
+/// A title as frames and channels carry it.
+pub(crate) fn encode_title(title: &NewTitle) -> String {
+    Title { text: &title.text, url: &title.url }.encode()
+}
+
+impl Pump {
+    /// For a source that may send a title after each so many bytes of sound.
+    pub(crate) fn with_metaint(self, bytes: Option<usize>) -> Self {
+        Self { icy: bytes.map(IcyExtractor::new), ..self }
+    }
+
+    pub(super) fn take_with_titles(&mut self, data: &Bytes) {
+        let Some(icy) = &mut self.icy else { return self.take(data) };
+        for part in icy.push(data) {
+            match part {
+                Part::Sound(sound) => self.take(&sound),
+                Part::Block(block) => {
+                    let catalog = self.claims.context().raft.catalog();
+                    let charset = catalog.mounts.get(self.live.name()).and_then(|mount| mount.charset.as_deref());
+                    let said = title_of(&block, charset).map(|said| encode_title(&said));
+                    if let Some(said) = said.filter(|said| self.title.as_ref() != Some(said)) {
+                        self.title(&said);
+                    }
+                }
+            }
+        }
+    }
+
+    pub(super) fn title(&mut self, title: &str) {
+        self.title = Some(title.to_owned());
+        if let Some(writer) = &mut self.writer {
+            writer.title(title);
+        }
+    }
+
+    /// What takes the place of the log's title until the source says one, where that is somebody else's.
+    pub(super) fn first_title(&self) -> Option<String> {
+        let (shows, mount) = (self.claims.context().on_air.shows(), self.live.name());
+        shows.claimed(mount, self.epoch, &self.origin);
+        let (newest, logged) = self.live.with_log(|log| log.newest().zip(log.title()))?;
+        shows.first_title(mount, newest.epoch).filter(|title| *title != Title::text_of(&logged))
+    }
+}

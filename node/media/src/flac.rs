@@ -1,0 +1,155 @@
+//! Cuts FLAC without Ogg (RFC 9639) into its header and frames.
+//!
+//! A frame does not say how long it is: it ends where its checksum is right and the next one begins.
+
+mod frame;
+mod splice;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use bytes::{Buf, Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+
+use crate::{Cut, FrameKind, ogg::title_of, sync::channels_name};
+
+pub(crate) use frame::subframes;
+use frame::{CRC_16, FrameHeader, HEADER_BYTES_MAX};
+pub(crate) use splice::FlacSplice;
+
+/// What a stream begins with.
+pub(crate) const MAGIC: &[u8] = b"fLaC";
+/// That, and the block `STREAMINFO`.
+const START_BYTES: usize = 42;
+const BLOCK_HEADER_BYTES: usize = 4;
+const LAST_BLOCK: u8 = 0x80;
+const COMMENTS: u8 = 4;
+/// What is read of comments; the rest is passed over as it comes, like pictures.
+const COMMENTS_BYTES_MAX: usize = 64 * 1024;
+/// A sample that is not compressed at all takes less.
+const SAMPLE_BYTES_MAX: usize = 5;
+
+/// Cuts a FLAC stream into frames.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct FlacParser {
+    buffer: BytesMut,
+    /// Sample rate and channels, once the stream has begun.
+    format: Option<(u32, u8)>,
+    /// Whether another block of metadata follows, and what is left of the present one.
+    in_metadata: bool,
+    block_left: usize,
+    /// How far the end of the frame at the buffer's start was looked for, and its checksum up to there.
+    searched: (usize, u16),
+    title: Option<String>,
+    skipped: u64,
+}
+
+impl FlacParser {
+    pub(crate) fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
+        self.buffer.extend_from_slice(bytes);
+        self.scan(false)
+    }
+
+    pub(crate) fn finish(&mut self) -> Vec<Cut> {
+        self.scan(true)
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        self.format.map_or_else(String::new, |(rate, channels)| format!("flac {rate} Hz{}", channels_name(channels)))
+    }
+
+    pub(crate) fn skipped_bytes(&self) -> u64 {
+        self.skipped
+    }
+
+    pub(crate) fn take_title(&mut self) -> Option<String> {
+        self.title.take()
+    }
+
+    fn scan(&mut self, at_end: bool) -> Vec<Cut> {
+        let mut cuts = Vec::new();
+        while !self.buffer.is_empty() && self.step(at_end, &mut cuts).is_some() {}
+        cuts
+    }
+
+    /// Takes something off the buffer; `None` where more has to come first.
+    fn step(&mut self, at_end: bool, cuts: &mut Vec<Cut>) -> Option<()> {
+        if self.block_left > 0 {
+            let passed = self.block_left.min(self.buffer.len());
+            self.buffer.advance(passed);
+            self.block_left -= passed;
+        } else if self.in_metadata {
+            self.block()?;
+        } else if self.buffer.starts_with(MAGIC) {
+            let start = *self.buffer.first_chunk()?;
+            cuts.extend(self.start(start));
+        } else if let Some((header, format)) = FrameHeader::parse(&self.buffer).zip(self.format) {
+            return self.frame(header, format, at_end, cuts);
+        } else if at_end || self.buffer.len() >= HEADER_BYTES_MAX {
+            self.skip(1);
+        } else {
+            return None;
+        }
+        Some(())
+    }
+
+    fn skip(&mut self, bytes: usize) {
+        self.buffer.advance(bytes);
+        self.skipped += bytes as u64;
+        self.searched = (0, 0);
+    }
+
+    /// The header that listeners get: `STREAMINFO` alone, without what is true of one file only (sizes of frames, length, MD5).
+    fn start(&mut self, mut start: [u8; START_BYTES]) -> Option<Cut> {
+        let rate = u32::from_be_bytes([0, start[18], start[19], start[20]]) >> 4;
+        if !matches!(start[4..8], [0 | LAST_BLOCK, 0, 0, 34]) || rate == 0 {
+            self.skip(1);
+            return None;
+        }
+        self.buffer.advance(START_BYTES);
+        (self.format, self.in_metadata) = (Some((rate, (start[20] >> 1 & 7) + 1)), start[4] != LAST_BLOCK);
+        start[4] = LAST_BLOCK;
+        start[12..18].fill(0);
+        start[21] &= 0xf0;
+        start[22..].fill(0);
+        Some(Cut { kind: FrameKind::Header, duration_us: 0, data: Bytes::copy_from_slice(&start) })
+    }
+
+    fn block(&mut self) -> Option<()> {
+        let (&[kind, high, middle, low], body) = self.buffer.split_first_chunk()?;
+        let len = u32::from_be_bytes([0, high, middle, low]) as usize;
+        if kind & !LAST_BLOCK == COMMENTS {
+            self.title = title_of(body.get(..len.min(COMMENTS_BYTES_MAX))?);
+        }
+        (self.in_metadata, self.block_left) = (kind & LAST_BLOCK == 0, BLOCK_HEADER_BYTES + len);
+        Some(())
+    }
+
+    fn frame(
+        &mut self,
+        header: FrameHeader,
+        (rate, channels): (u32, u8),
+        at_end: bool,
+        cuts: &mut Vec<Cut>,
+    ) -> Option<()> {
+        let longest = (header.samples as usize * SAMPLE_BYTES_MAX + HEADER_BYTES_MAX) * usize::from(channels);
+        let known = self.buffer.len().saturating_sub(if at_end { 0 } else { HEADER_BYTES_MAX }).min(longest);
+        for end in self.searched.0.max(header.len) + 1..=known {
+            let (frame, after) = self.buffer.split_at(end);
+            let may_end = after.is_empty() || after.starts_with(MAGIC) || FrameHeader::parse(after).is_some();
+            if !may_end && end < known {
+                continue;
+            }
+            let mut checksum = CRC_16.digest_with_initial(self.searched.1);
+            checksum.update(&frame[self.searched.0..]);
+            self.searched = (end, checksum.finalize());
+            if may_end && self.searched.1 == 0 {
+                let duration_us = u32::try_from(u64::from(header.samples) * 1_000_000 / u64::from(rate)).unwrap_or(0);
+                cuts.push(Cut { kind: FrameKind::Join, duration_us, data: self.buffer.split_to(end).freeze() });
+                self.searched = (0, 0);
+                return Some(());
+            }
+        }
+        // It is damaged. All that was searched goes, so that no byte is searched twice.
+        (known == longest).then(|| self.skip(known))
+    }
+}

@@ -1,0 +1,83 @@
+//! FLAC's frames (RFC 9639 §9): their headers and checksums.
+
+use bytes::Bytes;
+use crc::{CRC_8_SMBUS, CRC_16_UMTS, Crc};
+
+static CRC_8: Crc<u8> = Crc::<u8>::new(&CRC_8_SMBUS);
+pub(super) static CRC_16: Crc<u16> = Crc::<u16>::new(&CRC_16_UMTS);
+
+/// The longest header.
+pub(super) const HEADER_BYTES_MAX: usize = 16;
+/// Where a frame's number starts.
+const AT_NUMBER: usize = 4;
+
+/// What a frame's header says.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FrameHeader {
+    pub(super) samples: u32,
+    /// That of the frame, or of its first sample where block sizes vary.
+    pub(super) number: u64,
+    counts_samples: bool,
+    number_end: usize,
+    /// With its checksum.
+    pub(super) len: usize,
+}
+
+impl FrameHeader {
+    /// The header at the start of these bytes, if one is there whole.
+    pub(super) fn parse(data: &[u8]) -> Option<Self> {
+        let [0xff, sync @ (0xf8 | 0xf9), codes, _, first, ..] = *data else { return None };
+        // The number is coded as in UTF-8.
+        let ones = Some(first.leading_ones() as usize).filter(|ones| !matches!(ones, 1 | 8))?;
+        let number_end = AT_NUMBER + ones.max(1);
+        let more = data.get(AT_NUMBER + 1..number_end)?.iter();
+        let number = more.fold(u64::from(first & (0x7f >> ones)), |number, byte| number << 6 | u64::from(byte & 0x3f));
+        let (samples, size_bytes) = match (codes >> 4, data.get(number_end..)?) {
+            (1, _) => (192, 0),
+            (code @ 2..=5, _) => (144 << code, 0),
+            (6, [size, ..]) => (u32::from(*size) + 1, 1),
+            (7, [high, low, ..]) => (u32::from(u16::from_be_bytes([*high, *low])) + 1, 2),
+            (code @ 8.., _) => (1 << code, 0),
+            _ => return None,
+        };
+        let rate_bytes = match codes & 15 {
+            12 => 1,
+            13 | 14 => 2,
+            _ => 0,
+        };
+        let len = number_end + size_bytes + rate_bytes + 1;
+        (CRC_8.checksum(data.get(..len)?) == 0).then_some(Self {
+            samples,
+            number,
+            counts_samples: sync == 0xf9,
+            number_end,
+            len,
+        })
+    }
+
+    /// By how much the next frame's number is larger.
+    pub(super) fn step(self) -> u64 {
+        if self.counts_samples { self.samples.into() } else { 1 }
+    }
+
+    /// Its frame under another number.
+    pub(super) fn renumber(self, frame: &Bytes, number: u64) -> Option<Bytes> {
+        let number = number % (1 << if self.counts_samples { 36 } else { 31 });
+        let mut out = frame.get(..AT_NUMBER)?.to_vec();
+        let more = if number < 0x80 { 0 } else { (number.ilog2() - 1) / 5 };
+        let mark = if more == 0 { 0 } else { !(0x7f >> more) };
+        out.push(mark | (number >> (6 * more)) as u8);
+        out.extend((0..more).rev().map(|at| 0x80 | ((number >> (6 * at)) as u8 & 0x3f)));
+        out.extend(frame.get(self.number_end..self.len - 1)?);
+        out.push(CRC_8.checksum(&out));
+        out.extend_from_slice(&subframes(frame)?);
+        out.extend(CRC_16.checksum(&out).to_be_bytes());
+        Some(out.into())
+    }
+}
+
+/// A frame's sound: what stays the same under any number.
+pub(crate) fn subframes(frame: &Bytes) -> Option<Bytes> {
+    let (start, end) = (FrameHeader::parse(frame)?.len, frame.len().checked_sub(size_of::<u16>())?);
+    (start <= end).then(|| frame.slice(start..end))
+}

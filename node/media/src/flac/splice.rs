@@ -1,0 +1,46 @@
+//! Makes an epoch's FLAC frames run on from those before: one header, and numbers in a row.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::frame::FrameHeader;
+use crate::{Cut, FrameKind, Joint, MountLog};
+
+/// Splices one epoch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FlacSplice {
+    joint: Joint,
+    /// The header that listeners have.
+    header: Option<Bytes>,
+    next_number: u64,
+}
+
+impl FlacSplice {
+    /// For an epoch after what the log holds; `joint` says what is known from the content types.
+    pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
+        let header = log.newest().and_then(|newest| log.header_for(newest)).map(|header| header.data);
+        let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title);
+        let last = last.and_then(|frame| FrameHeader::parse(&frame.data));
+        Self { joint, header, next_number: last.map_or(0, |last| last.number + last.step()) }
+    }
+
+    pub(crate) fn joint(&self) -> Joint {
+        self.joint
+    }
+
+    /// What a cut becomes; nothing for a header that listeners have.
+    pub(crate) fn push(&mut self, cut: Cut) -> Option<Cut> {
+        if cut.kind == FrameKind::Header {
+            match self.header.replace(cut.data.clone()) {
+                Some(before) if before == cut.data => return None,
+                Some(_) => self.joint = Joint::NewChain,
+                None => {}
+            }
+            self.next_number = 0;
+            return Some(cut);
+        }
+        let (header, number) = (FrameHeader::parse(&cut.data)?, self.next_number);
+        self.next_number += header.step();
+        if header.number == number { Some(cut) } else { Some(Cut { data: header.renumber(&cut.data, number)?, ..cut }) }
+    }
+}

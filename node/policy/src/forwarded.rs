@@ -1,0 +1,148 @@
+//! Who a client is, and what it calls the server, behind reverse proxies that are trusted.
+
+use std::{
+    net::{IpAddr, SocketAddr},
+    str::FromStr,
+};
+
+use ipnet::IpNet;
+
+use crate::head::RequestHead;
+
+/// The address or network of a reverse proxy whose word on its clients counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TrustedProxy(IpNet);
+
+impl FromStr for TrustedProxy {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let network = text.trim().parse().or_else(|_| text.trim().parse::<IpAddr>().map(IpNet::from));
+        network.map(Self).map_err(|_| "give an address or a network, as 127.0.0.1 or 10.0.0.0/8".into())
+    }
+}
+
+/// Whether an address is that of one of these proxies.
+#[must_use]
+pub fn is_trusted(proxies: &[TrustedProxy], ip: IpAddr) -> bool {
+    proxies.iter().any(|proxy| proxy.0.contains(&ip.to_canonical()))
+}
+
+/// A client as the outside sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Client {
+    /// Its address; the port is 0 where a proxy did not tell it.
+    pub address: SocketAddr,
+    /// Whether it speaks TLS.
+    pub is_secure: bool,
+    /// Whether a trusted proxy spoke for it: the nodes' own addresses may be of no use to it.
+    pub is_proxied: bool,
+    /// What it calls the server, with the port if it says one; fit to be written into any page.
+    pub host: Option<String>,
+}
+
+impl Client {
+    /// Who has connected from there.
+    #[must_use]
+    pub fn at(address: SocketAddr) -> Self {
+        Self { address, is_secure: false, is_proxied: false, host: None }
+    }
+
+    /// With what its request says. `X-Forwarded-For` comes before `Forwarded`: nearly every proxy writes the one, and passes on
+    /// the other as a client made it up.
+    #[must_use]
+    pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
+        self.host = head.header("host").and_then(host);
+        let last = |name| list(head, name).last().copied();
+        if !is_trusted(proxies, self.address.ip()) {
+            return self;
+        }
+        let (mut proto, mut named) = (last("x-forwarded-proto"), last("x-forwarded-host"));
+        let is_standard = head.header("x-forwarded-for").is_none();
+        // From the nearest hop outwards: what stands before the first stranger is his own word.
+        for hop in list(head, if is_standard { "forwarded" } else { "x-forwarded-for" }).into_iter().rev() {
+            self.is_proxied = true;
+            (proto, named) = (parameter(hop, "proto").or(proto), parameter(hop, "host").or(named));
+            let Some(address) = address(parameter(hop, "for").unwrap_or(hop)) else { break };
+            self.address = address;
+            if !is_trusted(proxies, address.ip()) {
+                break;
+            }
+        }
+        self.is_proxied |= proto.or(named).is_some();
+        self.is_secure = proto.map_or(self.is_secure, |proto| proto.eq_ignore_ascii_case("https"));
+        self.host = named.and_then(host).or(self.host);
+        let usual = if self.is_secure { 443 } else { 80 };
+        let port = last("x-forwarded-port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port != usual);
+        if let Some((host, port)) =
+            self.host.as_mut().filter(|host| host.ends_with(']') || !host.contains(':')).zip(port)
+        {
+            host.push_str(&format!(":{port}"));
+        }
+        self
+    }
+
+    /// `http` or `https`.
+    #[must_use]
+    pub fn scheme(&self) -> &'static str {
+        if self.is_secure { "https" } else { "http" }
+    }
+
+    /// What the server's URLs begin with for it: `https://radio.example`.
+    #[must_use]
+    pub fn base_url(&self) -> Option<String> {
+        self.host.as_ref().map(|host| format!("{}://{host}", self.scheme()))
+    }
+}
+
+/// The items of all headers of a name.
+fn list<'a>(head: &'a RequestHead, name: &str) -> Vec<&'a str> {
+    head.headers.iter().filter(|(n, _)| n == name).flat_map(|(_, value)| value.split(',')).map(str::trim).collect()
+}
+
+/// A parameter of one hop in `Forwarded` (RFC 7239 §4).
+fn parameter<'a>(hop: &'a str, name: &str) -> Option<&'a str> {
+    let mut pairs = hop.split(';').filter_map(|pair| pair.trim().split_once('='));
+    pairs.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_matches('"'))
+}
+
+fn address(text: &str) -> Option<SocketAddr> {
+    text.parse().ok().or_else(|| Some(SocketAddr::new(text.trim_matches(['[', ']']).parse().ok()?, 0)))
+}
+
+/// A host is repeated only where it is one.
+fn host(text: &str) -> Option<String> {
+    let is_fit =
+        (1..=255).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:[]_".contains(&b));
+    is_fit.then(|| text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::head::{HeadResult, parse_head};
+
+    #[test]
+    fn only_a_trusted_proxys_word_counts() {
+        let all = "X-Forwarded-For: 192.0.2.7|X-Forwarded-Proto: https|X-Forwarded-Host: radio.test";
+        for (peer, headers, seen) in [
+            ("10.0.0.1", all, "192.0.2.7 https://radio.test"),
+            ("::ffff:10.0.0.1", all, "192.0.2.7 https://radio.test"),
+            ("192.0.2.9", all, "192.0.2.9 http://inside"),
+            ("10.0.0.1", "X-Forwarded-For: 10.6.6.6, 192.0.2.7|X-Forwarded-For: 10.0.0.2", "192.0.2.7 http://inside"),
+            ("10.0.0.1", "X-Forwarded-For: 192.0.2.6, unknown", "10.0.0.1 http://inside"),
+            ("10.0.0.1", "Forwarded: for=192.0.2.6|X-Forwarded-For: 192.0.2.7", "192.0.2.7 http://inside"),
+            (
+                "10.0.0.1",
+                "Forwarded: for=192.0.2.6;host=b, For=\"[2001:db8::1]:4\";proto=https;host=a",
+                "2001:db8::1 https://a",
+            ),
+            ("10.0.0.1", "X-Forwarded-Host: <a>|X-Forwarded-Port: 8443", "10.0.0.1 http://inside:8443"),
+        ] {
+            let text = format!("GET / HTTP/1.1|Host: inside|{headers}||").replace('|', "\r\n");
+            let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+            let client = Client::at(address(peer).unwrap()).with_head(&head, &["10.0.0.0/8".parse().unwrap()]);
+            assert_eq!(format!("{} {}", client.address.ip(), client.base_url().unwrap()), seen, "{headers}");
+        }
+    }
+}

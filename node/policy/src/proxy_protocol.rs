@@ -1,0 +1,88 @@
+//! HAProxy's PROXY protocol, versions 1 and 2: whom a connection is for, said before its first byte.
+
+use std::net::SocketAddr;
+
+use ppp::{PartialResult, v1, v2};
+
+use crate::forwarded::Client;
+
+const V1_PREFIX: &[u8] = b"PROXY ";
+/// The longest header that is waited for: version 1 has 107 bytes, version 2 some hundred with all it may say of TLS.
+const HEADER_BYTES_MAX: usize = 4 * 1024;
+/// Who came to this port of a proxy spoke TLS, though version 1 cannot say so.
+const HTTPS_PORT: u16 = 443;
+
+/// What a connection begins with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Preamble {
+    /// Read on.
+    Incomplete,
+    /// Something else.
+    None,
+    /// A header of so many bytes; without a client where the proxy asks for itself.
+    Header(usize, Option<Client>),
+    /// A damaged one.
+    Bad,
+}
+
+/// Looks at the first bytes of a trusted proxy's connection.
+#[must_use]
+pub fn preamble(bytes: &[u8]) -> Preamble {
+    let begins = |with: &[u8]| bytes.iter().zip(with).all(|(one, other)| one == other);
+    let found = match (begins(V1_PREFIX), begins(v2::PROTOCOL_PREFIX)) {
+        (true, _) => text(bytes),
+        (_, true) => binary(bytes),
+        _ => Preamble::None,
+    };
+    if found == Preamble::Incomplete && bytes.len() >= HEADER_BYTES_MAX { Preamble::Bad } else { found }
+}
+
+fn client(address: impl Into<SocketAddr>, to_port: u16, has_tls: bool) -> Option<Client> {
+    Some(Client { is_secure: has_tls || to_port == HTTPS_PORT, is_proxied: true, ..Client::at(address.into()) })
+}
+
+fn text(bytes: &[u8]) -> Preamble {
+    let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else { return Preamble::Incomplete };
+    let line = Some(&bytes[..=end]).filter(|line| line.is_ascii());
+    let client = match line.and_then(|line| v1::Header::try_from(line).ok()).map(|header| header.addresses) {
+        Some(v1::Addresses::Tcp4(it)) => client((it.source_address, it.source_port), it.destination_port, false),
+        Some(v1::Addresses::Tcp6(it)) => client((it.source_address, it.source_port), it.destination_port, false),
+        Some(v1::Addresses::Unknown) => None,
+        None => return Preamble::Bad,
+    };
+    Preamble::Header(end + 1, client)
+}
+
+fn binary(bytes: &[u8]) -> Preamble {
+    let header = match v2::Header::try_from(bytes) {
+        Ok(header) => header,
+        Err(error) => return if error.is_incomplete() { Preamble::Incomplete } else { Preamble::Bad },
+    };
+    let mut more = header.tlvs().map_while(Result::ok);
+    let has_tls =
+        more.any(|tlv| tlv.kind == v2::Type::SSL as u8 && tlv.value.first().is_some_and(|flags| flags & 1 != 0));
+    let client = match header.addresses {
+        _ if header.command == v2::Command::Local => None,
+        v2::Addresses::IPv4(it) => client((it.source_address, it.source_port), it.destination_port, has_tls),
+        v2::Addresses::IPv6(it) => client((it.source_address, it.source_port), it.destination_port, has_tls),
+        v2::Addresses::Unix(_) | v2::Addresses::Unspecified => None,
+    };
+    Preamble::Header(header.len(), client)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_versions_however_they_come() {
+        let second = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x14\xc0\0\x02\x07\x0a\0\0\x01\0\x09\0\x50\x20\0\x05\x01\0\0\0\0";
+        for header in [&b"PROXY TCP4 192.0.2.7 10.0.0.1 9 443\r\n"[..], second] {
+            assert!((0..header.len()).all(|len| preamble(&header[..len]) == Preamble::Incomplete));
+            let expected = Preamble::Header(header.len(), client(([192, 0, 2, 7], 9), 0, true));
+            assert_eq!(preamble(&[header, b"GET /\xff"].concat()), expected);
+        }
+        assert_eq!(preamble(b"PROXY UNKNOWN\r\n"), Preamble::Header(15, None));
+        assert_eq!((preamble(b"PUT /a"), preamble(b"PROXY TCP4 a b\r\n")), (Preamble::None, Preamble::Bad));
+    }
+}

@@ -1,0 +1,93 @@
+//! Icecast's commands below `/admin`.
+
+use autoradio_cluster::caller::Asker;
+use autoradio_machine::MountName;
+use autoradio_policy::{
+    fallback,
+    panel::{
+        XML,
+        icecast::{self, Server, response},
+    },
+};
+use autoradio_proto::peer::listeners_request::Action;
+use jiff::Timestamp;
+use tonic::Status;
+
+use super::{Call, Page, listeners, login::login, no_source};
+use crate::admin::{djs, mounts};
+
+const READING: [&str; 3] = ["stats", "listmounts", "listclients"];
+const CHANGING: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
+
+pub(super) async fn serve(call: &Call, command: &str) -> Page {
+    if CHANGING.contains(&command) {
+        call.may_change()?;
+    } else if !READING.contains(&command) {
+        let known = [&READING[..], &CHANGING].concat().join(", ");
+        return Err(Status::invalid_argument(format!("Unrecognised command; there are metadata, {known}, all in XML")));
+    }
+    let mount = call.head.parameter("mount").map(MountName::parse).transpose().map_err(|_| no_source())?;
+    let login = login(call, mount.as_ref()).await?;
+    let body = match (command, &mount) {
+        ("stats", _) => stats(call, &login.mounts),
+        ("listmounts", _) => icecast::mounts(&call.stations(&login.mounts)),
+        (_, None) => return Err(missing("mount")),
+        ("listclients", Some(mount)) => icecast::clients(&call.station(mount)?, &listeners::list(call, mount).await),
+        ("killsource", Some(mount)) => kill_source(call, &login.asker, mount).await?,
+        ("killclient", Some(mount)) => kill_client(call, mount, "id").await?,
+        ("moveclients", Some(mount)) => move_clients(call, mount).await?,
+        (_, Some(mount)) => set_fallback(call, &login.asker, mount).await?,
+    };
+    Ok((XML, body))
+}
+
+fn missing(parameter: &str) -> Status {
+    Status::invalid_argument(format!("Missing parameter: {parameter}="))
+}
+
+fn stats(call: &Call, mounts: &[MountName]) -> String {
+    let server = Server {
+        scheme: call.client.scheme(),
+        host: call.client.host.as_deref().or(call.view.settings.domain()).unwrap_or("localhost"),
+        start_ms: call.context.metrics.life.started_at().as_millisecond().unsigned_abs(),
+        strftime: |ms, format| {
+            let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+            time.unwrap_or_default().strftime(format).to_string()
+        },
+    };
+    icecast::stats(&server, &call.stations(mounts))
+}
+
+pub(super) async fn kill_source(call: &Call, asker: &Asker, mount: &MountName) -> Result<String, Status> {
+    djs::kick(&call.context.raft, asker, mount).await?;
+    Ok(response("Source Removed", true))
+}
+
+/// Disconnects the listener whose id is in this parameter.
+pub(super) async fn kill_client(call: &Call, mount: &MountName, parameter: &str) -> Result<String, Status> {
+    let id = call.head.parameter(parameter).and_then(|id| id.parse().ok()).ok_or_else(|| missing(parameter))?;
+    let is_done = listeners::order(call, mount, Action::Kill(id)).await? > 0;
+    Ok(response(&format!("Client {id} {}", if is_done { "removed" } else { "not found" }), is_done))
+}
+
+async fn move_clients(call: &Call, mount: &MountName) -> Result<String, Status> {
+    let other = call.head.parameter("destination").ok_or_else(|| missing("destination"))?;
+    let other = MountName::parse(other).map_err(Status::invalid_argument)?;
+    let destination = call.station(&other).map_err(|_| Status::invalid_argument("No such destination"))?;
+    if let Some(why) = call.station(mount)?.cannot_move_to(&destination) {
+        return Err(Status::failed_precondition(why));
+    }
+    listeners::order(call, mount, Action::MoveTo(other.to_string())).await?;
+    Ok(response(&format!("Clients moved from {mount} to {other}"), true))
+}
+
+/// As `radioctl edit-mount --fallback`; an empty one clears it.
+async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<String, Status> {
+    let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
+    let changed = mounts::change(&call.context.raft, asker, name, |mount| {
+        mount.fallback = asked.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
+        fallback::check(&call.view, name, mount)
+    });
+    changed.await?;
+    Ok(response("Fallback configured", true))
+}

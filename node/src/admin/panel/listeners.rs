@@ -1,0 +1,80 @@
+//! A mount's listeners at all nodes that live.
+
+use std::time::Duration;
+
+use autoradio_air::Fabric;
+use autoradio_cluster::{peer::Lane, server::FabricService};
+use autoradio_machine::{MountName, NodeId};
+use autoradio_policy::{fitness::is_alive, label::node_label, panel::Listener};
+use autoradio_proto::peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action};
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::Status;
+
+use super::Call;
+
+/// How long a node may take, for all its pages.
+const NODE_LIMIT: Duration = Duration::from_secs(5);
+
+/// All of them, those who came first on top. Without those of a node that does not answer: it has most likely just died, with them.
+pub(super) async fn list(call: &Call, mount: &MountName) -> Vec<Listener> {
+    let (replies, _silent) = ask_all(call, mount, &Action::ListAfter(0)).await;
+    let listener = |ListenerInfo { id, ip, user_agent, connected_s }| Listener { id, ip, user_agent, connected_s };
+    let mut all: Vec<_> = replies.into_iter().flat_map(|reply| reply.listeners).map(listener).collect();
+    all.sort_by_key(|listener| std::cmp::Reverse(listener.connected_s));
+    all
+}
+
+/// Disconnects or moves listeners; how many.
+pub(super) async fn order(call: &Call, mount: &MountName, action: Action) -> Result<u32, Status> {
+    let (replies, silent) = ask_all(call, mount, &action).await;
+    let affected = replies.iter().map(|reply| reply.affected).sum();
+    tracing::info!(%mount, from = %call.client.address, ?action, affected, "a panel's order to listeners");
+    if silent.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
+        return Ok(affected);
+    }
+    Err(Status::unavailable(format!(
+        "done for {affected} listeners, but {} did not answer; try again",
+        silent.join(", ")
+    )))
+}
+
+/// The answers, and the names of the nodes that gave none.
+async fn ask_all(call: &Call, mount: &MountName, action: &Action) -> (Vec<ListenersReply>, Vec<String>) {
+    let view = &call.view;
+    let nodes: Vec<NodeId> =
+        view.catalog.members.keys().copied().filter(|id| *id == view.me || is_alive(view, *id)).collect();
+    let answers = join_all(nodes.iter().map(|node| timeout(NODE_LIMIT, ask(call, *node, mount, action.clone())))).await;
+    let (mut replies, mut silent) = (Vec::new(), Vec::new());
+    for (node, answer) in nodes.into_iter().zip(answers) {
+        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer"))) {
+            Ok(pages) => replies.extend(pages),
+            Err(status) => {
+                let node = node_label(view, node);
+                tracing::info!(%mount, node, "its listeners are not known to a panel: {}", status.message());
+                silent.push(node);
+            }
+        }
+    }
+    (replies, silent)
+}
+
+async fn ask(call: &Call, node: NodeId, mount: &MountName, action: Action) -> Result<Vec<ListenersReply>, Status> {
+    let (mut pages, mut action) = (Vec::new(), Some(action));
+    while action.is_some() {
+        let request = ListenersRequest { mount: mount.to_string(), action };
+        let page = if node == call.view.me {
+            Fabric::new(call.context.air.clone()).listeners(request).await?
+        } else {
+            let mut client = call
+                .context
+                .peers
+                .client_on(node, Lane::Data)
+                .map_err(|error| Status::unavailable(error.to_string()))?;
+            client.listeners(request).await?.into_inner()
+        };
+        action = page.listeners.last().filter(|_| page.more).map(|last| Action::ListAfter(last.id));
+        pages.push(page);
+    }
+    Ok(pages)
+}

@@ -1,0 +1,67 @@
+//! Whom a panel speaks for: a mount, by its password, or a user of the cluster.
+
+use autoradio_cluster::{caller::Asker, password};
+use autoradio_machine::{Access, Mount, MountName};
+use tonic::Status;
+
+use super::{Call, no_source};
+use crate::admin::error::{from_raft, from_refusal};
+
+/// The name that many panels log in with, whatever they are told.
+const ADMIN: &str = "admin";
+/// Where no mount is named, so many hashes that take their time are tried: nobody can have a thousand checked by one request.
+const SLOW_HASHES_MAX: usize = 2;
+
+/// Who asks, and the mounts that are his.
+pub(super) struct Login {
+    pub(super) asker: Asker,
+    pub(super) mounts: Vec<MountName>,
+}
+
+fn unknown() -> Status {
+    Status::unauthenticated(
+        "You need to authenticate with the mount's password, or as an operator (radioctl user add, auth enable)",
+    )
+}
+
+/// Checks the request's password: for one mount, or for whichever it fits.
+pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login, Status> {
+    let by_query = || call.head.parameter("pass").map(|password| (ADMIN.to_owned(), password.to_owned()));
+    let (user, password) = call.head.basic_auth().or_else(by_query).ok_or_else(unknown)?;
+    let all = call.view.catalog.mounts.iter().map(|(name, mount)| (name, &**mount));
+    let asked: Vec<(&MountName, &Mount)> = all.filter(|(name, _)| only.is_none_or(|only| only == *name)).collect();
+    if only.is_some() && asked.is_empty() {
+        return Err(no_source());
+    }
+    let (from, raft, mut slow) = (call.client.address, &call.context.raft, 0..SLOW_HASHES_MAX);
+    for (name, mount) in &asked {
+        if (user != mount.username && user != ADMIN)
+            || !(password::is_quick(&mount.password_hash) || slow.next().is_some())
+        {
+            continue;
+        }
+        let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
+        if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
+            return Ok(Login {
+                asker: Asker::trusted(format!("panel of {name}"), from.to_string()),
+                mounts: vec![(*name).clone()],
+            });
+        }
+        tokio::task::coop::consume_budget().await;
+    }
+    if !raft.read(|machine| machine.auth_enabled()) {
+        return Err(unknown());
+    }
+    let checked = raft.check_password(&user, &password, Some(from.ip())).await;
+    checked.map_err(|error| if error.refusal().is_some() { unknown() } else { from_raft(&error) })?;
+    let asker = Asker::at(from.to_string()).as_user(&user);
+    let his = raft.read_as(&asker, |machine, who| {
+        let may = |name: &&MountName| machine.permit(who, Access::Write(&name.key(), b"")).is_ok();
+        Ok(asked.iter().map(|(name, _)| *name).filter(may).cloned().collect::<Vec<_>>())
+    });
+    let mounts = his.await.map_err(|refusal| from_refusal(&refusal))?;
+    match only {
+        Some(name) if mounts.is_empty() => Err(Status::permission_denied(format!("{user} is no operator of {name}"))),
+        _ => Ok(Login { asker, mounts }),
+    }
+}

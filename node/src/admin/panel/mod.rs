@@ -1,0 +1,116 @@
+//! Icecast's and SHOUTcast's pages for stations' panels, on the front's port: any node answers for the whole cluster.
+
+mod icecast;
+mod listeners;
+mod login;
+mod shoutcast;
+
+use autoradio_machine::MountName;
+use autoradio_policy::{
+    ClusterView,
+    alias::SHOUTCAST_PAGES,
+    forwarded::Client,
+    head::RequestHead,
+    logs::Logs,
+    panel::{Station, XML, icecast::response},
+};
+use axum::{
+    Extension, Router,
+    extract::State,
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+    routing::get,
+};
+use tonic::{Code, Status};
+
+use super::service::view_now;
+use crate::context::Context;
+
+/// A page with its MIME type, or why there is none.
+type Page = Result<(&'static str, String), Status>;
+
+/// A panel's request.
+struct Call {
+    context: Context,
+    view: ClusterView,
+    client: Client,
+    head: RequestHead,
+}
+
+impl Call {
+    /// These mounts, as far as there are such.
+    fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
+        let logs = Logs::of_these(&self.view, names);
+        let (shows, now_ms) = (self.context.air.on_air.shows(), self.context.peers.keyring().time().now_ms());
+        names
+            .iter()
+            .filter_map(|name| Station::of(&self.view, &logs, name, shows.listener_peak(name), now_ms))
+            .collect()
+    }
+
+    fn station<'a>(&'a self, name: &'a MountName) -> Result<Station<'a>, Status> {
+        self.stations(std::slice::from_ref(name)).pop().ok_or_else(no_source)
+    }
+
+    /// Browsers remember passwords, and would send them for a link on anybody's page.
+    fn may_change(&self) -> Result<(), Status> {
+        let is_from_a_page = match self.head.header("sec-fetch-site") {
+            Some(site) => site != "none",
+            None => self.head.header("origin").or(self.head.header("referer")).is_some(),
+        };
+        match is_from_a_page || self.head.method == "HEAD" {
+            true => Err(Status::permission_denied("nothing is changed by HEAD, or for a link on a web page")),
+            false => Ok(()),
+        }
+    }
+}
+
+/// In Icecast's words.
+fn no_source() -> Status {
+    Status::invalid_argument("Source does not exist")
+}
+
+/// The pages.
+pub(crate) fn panels(context: Context) -> Router {
+    let paths = SHOUTCAST_PAGES.into_iter().chain(["/admin.cgi", "/admin/{command}"]);
+    paths.fold(Router::new(), |router, path| router.route(path, get(serve))).with_state(context)
+}
+
+async fn serve(
+    State(context): State<Context>,
+    Extension(client): Extension<Client>,
+    Extension(head): Extension<RequestHead>,
+) -> Response {
+    let call = Call { view: view_now(&context), context, client, head };
+    let page = match call.head.path.strip_prefix("/admin/") {
+        Some(command) => icecast::serve(&call, command.trim_end_matches(".xml")).await,
+        None => shoutcast::serve(&call).await,
+    };
+    let (status, (mime, body)) = match page {
+        Ok(page) => (StatusCode::OK, page),
+        Err(refusal) => (http_status(refusal.code()), (XML, response(refusal.message(), false))),
+    };
+    let headers = [
+        (header::CONTENT_TYPE, mime),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CONTENT_SECURITY_POLICY, "default-src 'none'"),
+        // With `*`, browsers show scripts nothing that they fetched with a remembered password.
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+    ];
+    let mut answer = (status, headers, body).into_response();
+    if status == StatusCode::UNAUTHORIZED {
+        answer.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"autoradio\""));
+    }
+    answer
+}
+
+fn http_status(code: Code) -> StatusCode {
+    match code {
+        Code::InvalidArgument | Code::FailedPrecondition => StatusCode::BAD_REQUEST,
+        Code::Unauthenticated => StatusCode::UNAUTHORIZED,
+        Code::PermissionDenied => StatusCode::FORBIDDEN,
+        Code::NotFound => StatusCode::NOT_FOUND,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}

@@ -1,0 +1,51 @@
+//! SHOUTcast's pages, and the modes of its `admin.cgi` but `updinfo`, which the front takes.
+
+use autoradio_machine::MountName;
+use autoradio_policy::{
+    alias,
+    panel::{XML, shoutcast},
+};
+use tonic::Status;
+
+use super::{Call, Page, icecast, listeners, login::login};
+
+const JSON: &str = "application/json";
+/// The page of `viewjson` that has the listeners alone.
+const LISTENERS_PAGE: &str = "3";
+
+pub(super) async fn serve(call: &Call) -> Page {
+    let mount = alias::meant(&call.view.catalog, &call.head).ok_or_else(|| {
+        Status::not_found(
+            "say which mount with mount=/PATH, or give it this stream id: radioctl edit-mount /PATH --sid 1",
+        )
+    })?;
+    let station = call.station(&mount)?;
+    Ok(match call.head.path.as_str() {
+        "/7.html" => ("text/html; charset=utf-8", shoutcast::seven(&station)),
+        "/currentsong" => ("text/plain; charset=utf-8", station.title().to_owned()),
+        "/stats" if call.head.parameter("json") == Some("1") => (JSON, shoutcast::json(&station, None).to_string()),
+        "/stats" => (XML, shoutcast::xml(&station, None)),
+        _ => return admin(call, &mount).await,
+    })
+}
+
+async fn admin(call: &Call, mount: &MountName) -> Page {
+    let login = login(call, Some(mount)).await?;
+    Ok(match call.head.parameter("mode") {
+        Some("viewxml") => (XML, shoutcast::xml(&call.station(mount)?, Some(&listeners::list(call, mount).await))),
+        Some("viewjson") => {
+            let all = shoutcast::json(&call.station(mount)?, Some(&listeners::list(call, mount).await));
+            let page = if call.head.parameter("page") == Some(LISTENERS_PAGE) { &all["listeners"] } else { &all };
+            (JSON, page.to_string())
+        }
+        Some("kicksrc") => {
+            call.may_change()?;
+            (XML, icecast::kill_source(call, &login.asker, mount).await?)
+        }
+        Some("kickdst") => {
+            call.may_change()?;
+            (XML, icecast::kill_client(call, mount, "kickdst").await?)
+        }
+        _ => return Err(Status::invalid_argument("mode= must be updinfo, viewxml, viewjson, kicksrc or kickdst")),
+    })
+}

@@ -1,0 +1,125 @@
+//! What encoders and automation really send.
+
+use super::*;
+
+const TITLE: &str = "/admin/metadata?mode=updinfo&mount=/live";
+const OPUS: &[u8] = include_bytes!("../../../src/demo/assets/loop.opus");
+
+/// Waits until this is the title in a node's log, after sound that ends so.
+async fn is_titled(context: &Context, mark: &str, title: &str) {
+    eventually(&format!("the title is {title:?}"), async || {
+        let live = context.air.on_air.all().into_iter().next()?;
+        let has_come = live.with_log(|log| log.frames().any(|frame| frame.data.ends_with(mark.as_bytes())));
+        (has_come && live.load().title == title).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_nobody_could_play_is_refused_with_the_reason() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = send(context, &format!("PUT /live HTTP/1.1\r\nAuthorization: {}\r\n\r\n", mounted.login)).await;
+    sender.write_all(b"RIFF\0\0\0\0WAVEfmt ").await.unwrap();
+    let answer = read_to(&mut sender, "never").await;
+    assert!(answer.contains(" 415 ") && answer.contains("it sends WAV"), "{answer}");
+    page_says(context, &mounted, "/status.json", r#""refused":"it sends WAV"#).await;
+    page_says(context, &mounted, "/live", " 404 ").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn titles_within_the_sound_and_beside_it_are_read_in_the_mounts_charset() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted =
+        create(context, "/live", MountSettings { charset: Some("CP1251".into()), ..Default::default() }).await;
+    let mut sender = source(context, &mounted, "/live", "icy-metaint: 3\r\n").await;
+    sender.write_all(b"abc\x01StreamTitle='\xdf';def\0g;").await.unwrap();
+    is_titled(context, "g;", "Я").await;
+    let (mut stream, _) = listener(context, "/live", "").await;
+    assert_eq!(read_to(&mut stream, ";").await, "abcdefg;");
+    ask_as(context, &mounted, &format!("{TITLE}&song=%c6")).await;
+    is_titled(context, "", "Ж").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_title_waits_for_its_show_at_any_node_and_ends_with_it() {
+    let cluster = Cluster::start(2).await;
+    let (context, other) = (cluster.context(0), cluster.context(1));
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    for update in ["song=Before", "song=First&url=http://a/b.jpg", "album=nothing"] {
+        assert!(ask_as(other, &mounted, &format!("{TITLE}&{update}")).await.contains("successful"));
+    }
+    for (mark, program, title) in [("one", "butt", "First"), ("two", "butt", "First"), ("three", "Mixxx", "")] {
+        let mut sender = source(context, &mounted, "/live", &format!("User-Agent: {program}\r\n")).await;
+        sender.write_all(&mp3(mark).repeat(50)).await.unwrap();
+        is_titled(context, mark, title).await;
+        if mark == "one" {
+            let (mut stream, _) = listener(context, "/live", "Icy-MetaData: 1\r\n").await;
+            assert!(read_to(&mut stream, "jpg';").await.ends_with("StreamTitle='First';StreamUrl='http://a/b.jpg';"));
+        }
+        drop(sender);
+        eventually("the claim is given back", async || context.raft.catalog().origins.is_empty().then_some(())).await;
+    }
+    cluster.shutdown().await;
+}
+
+/// The listeners come while there are only headers, as for half a minute of lossless silence.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let pages: Vec<usize> = (0..OPUS.len()).filter(|at| OPUS[*at..].starts_with(b"OggS")).collect();
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&OPUS[..pages[2]]).await.unwrap();
+    let (mut player, head) = listener(context, "/live", "").await;
+    assert!(head.contains("Content-Type: application/ogg"), "{head}");
+    let (mut browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
+    ask_as(context, &mounted, &format!("{TITLE}&song=Fresh")).await;
+    is_titled(context, "", "Fresh").await;
+    sender.write_all(&OPUS[pages[2]..pages[4]]).await.unwrap();
+    assert_eq!(read_to(&mut player, "TITLE=Fresh").await.matches("OpusHead").count(), 2);
+    let mut heard = vec![0; pages[4]];
+    timeout(LIMIT, browser.read_exact(&mut heard)).await.unwrap().unwrap();
+    assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
+    assert!(heard.ends_with(&OPUS[pages[4] - 10..pages[4]]));
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mount_says_how_long_its_source_may_send_nothing_and_then_all_agree_that_it_is_gone() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let settings = MountSettings { source_timeout_ms: Some(2_000), hold_ms: Some(600_000), ..Default::default() };
+    let mounted = create(context, "/live", settings).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(b"one;").await.unwrap();
+    assert_eq!(read_to(&mut sender, "never").await, "");
+    eventually("nobody says that it is on air", async || {
+        let is_listed = ask_as(context, &mounted, "/status-json.xsl").await.contains("listenurl");
+        (!is_listed && ask(context, "HEAD /live HTTP/1.0\r\n\r\n").await.contains(" 404 ")).then_some(())
+    })
+    .await;
+    assert!(ask_as(context, &mounted, "/live").await.contains(" 404 "));
+    page_says(context, &mounted, "/status.json", r#""state":"silent""#).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let aac = |rate: u8, fill: u8| [&[0xff, 0xf1, rate, 0x80, 0x25, 0x9f, 0xfc][..], &[fill; 293]].concat().repeat(9);
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&aac(0x50, b'a')).await.unwrap();
+    let (mut browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
+    let (mut ffmpeg, _) = listener(context, "/live", "User-Agent: Lavf/59.27.100\r\n").await;
+    sender.write_all(&aac(0x5c, b'b')).await.unwrap();
+    assert!(read_to(&mut browser, "bbb").await.ends_with("aaa") && read_to(&mut ffmpeg, "bbb").await.ends_with("bbb"));
+    cluster.shutdown().await;
+}

@@ -1,0 +1,75 @@
+//! Icecast's and SHOUTcast's pages for panels, asked at another node than the one that they tell of.
+
+use autoradio_proto::admin::{AddUserRequest, SetAuthRequest, people_client::PeopleClient};
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_panel_sees_and_steers_its_mount_at_all_nodes() {
+    let cluster = Cluster::start(2).await;
+    let (here, there) = (cluster.context(0), cluster.context(1));
+    let a = create(here, "/a", MountSettings { sid: Some(1), ..Default::default() }).await;
+    let b = create(here, "/b", MountSettings::default()).await;
+    let (mut to_a, mut to_b) = (source(there, &a, "/a", "").await, source(there, &b, "/b", "").await);
+    to_a.write_all(&mp3("A;").repeat(9)).await.unwrap();
+    to_b.write_all(&mp3("B;").repeat(9)).await.unwrap();
+    let (mut stream, _) = listener(there, "/a", "User-Agent: <Test>\r\n").await;
+    page_says(here, &a, "/admin.cgi?mode=updinfo&song=R%26B", "successful").await;
+    for (page, text) in [
+        ("/admin/stats", "<listeners>1</listeners><listenurl>"),
+        ("/admin/stats.xml", "<title>R&amp;B</title>"),
+        ("/admin/listmounts", r#"<source mount="/a"><fallback></fallback><listeners>1</listeners>"#),
+        ("/admin/listclients?mount=/a", "<IP>127.0.0.1</IP><UserAgent>&lt;Test&gt;</UserAgent>"),
+        ("/admin.cgi?mode=viewxml", "<LISTENER><HOSTNAME>127.0.0.1</HOSTNAME>"),
+        ("/stats?sid=1", "<CURRENTLISTENERS>1</CURRENTLISTENERS>"),
+        ("/7.html", "<body>1,1,1,2000,1,128,R&amp;B</body>"),
+        ("/currentsong", "\r\n\r\nR&B"),
+        ("/admin/moveclients?mount=/a&destination=/b", "Clients moved"),
+    ] {
+        page_says(here, &a, page, text).await;
+    }
+    assert!(read_to(&mut stream, "B;").await.ends_with("B;"), "in the same connection");
+    let list = ask_as(here, &b, "/admin/listclients?mount=/b").await;
+    let id = list.split("<ID>").nth(1).and_then(|rest| rest.split('<').next()).expect(&list);
+    page_says(here, &a, &format!("/admin/killclient?mount=/a&id={id}"), "not found").await;
+    page_says(here, &b, &format!("/admin/killclient?mount=/b&id={id}"), "removed").await;
+    read_to(&mut stream, "never").await;
+    page_says(here, &a, "/admin/killsource?mount=/a", "Source Removed").await;
+    assert_eq!(read_to(&mut to_a, "never").await, "");
+    page_says(here, &a, "/admin/fallbacks?mount=/a&fallback=/b", "Fallback configured").await;
+    assert_eq!(here.raft.catalog().mounts.values().next().unwrap().fallback, ["/b".parse().unwrap()]);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_opens_its_own_mounts_and_no_others() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let other = create(context, "/dj/x", MountSettings::default()).await;
+    let mut senders = [source(context, &mounted, "/live", "").await, source(context, &other, "/dj/x", "").await];
+    for sender in &mut senders {
+        sender.write_all(b"one;").await.unwrap();
+    }
+    let mut people = PeopleClient::connect(context.config.client_urls[0].clone()).await.unwrap();
+    let mut add = async |name: &str, role: &str, prefix: &str| {
+        let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
+        let both = format!("{name}:{}", people.add_user(request).await.unwrap().into_inner().password);
+        Mounted { login: format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both)) }
+    };
+    let (owner, operator) = (add("root", "owner", "").await, add("anna", "operator", "/dj/").await);
+    people.set_auth(SetAuthRequest { enabled: true }).await.unwrap();
+    let nobody = Mounted { login: String::new() };
+    for (who, mounts, status) in
+        [(&nobody, 0, " 401 "), (&other, 1, " 401 "), (&operator, 1, " 403 "), (&owner, 2, " 200 ")]
+    {
+        assert_eq!(ask_as(context, who, "/admin/stats").await.matches("<source ").count(), mounts);
+        for page in ["/admin/listclients?", "/admin.cgi?mode=viewxml&", "/admin/killsource?"] {
+            let answer = ask_as(context, who, &format!("{page}mount=/live")).await;
+            assert!(answer.contains(status), "{page}: {answer}");
+        }
+    }
+    let linked = Mounted { login: format!("{}\r\nSec-Fetch-Site: cross-site", owner.login) };
+    assert!(ask_as(context, &linked, "/admin/killsource?mount=/dj/x").await.contains(" 403 "));
+    cluster.shutdown().await;
+}

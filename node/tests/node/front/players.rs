@@ -1,0 +1,82 @@
+//! What players, old links and reverse proxies really ask.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn probes_are_no_listeners_and_old_links_play() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&mp3("a").repeat(50)).await.unwrap();
+    let (_probe, head) = listener(context, "/live", "Range: bytes=0-1\r\nIcy-MetaData: 1\r\n").await;
+    for line in [" 200 OK", "Accept-Ranges: none", "icy-br: 128", "icy-metaint: ", "Access-Control-Expose-Headers"] {
+        assert!(head.contains(line), "{line} in {head}");
+    }
+    let _person = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
+    assert_eq!(context.air.on_air.all()[0].load().listeners, 1);
+    for link in ["/live;", "/live/", "/live/;stream.mp3", "/;stream.nsv"] {
+        let head = head_of(&mut send(context, &format!("GET {link} HTTP/1.1\r\n\r\n")).await).await;
+        assert!(head.contains("Content-Type: audio/mpeg"), "{link}: {head}");
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air() {
+    /// More than the chunks and the kernel hold, in pieces that the log does.
+    const PIECES: usize = 5;
+    const PIECE_BYTES: usize = 6 << 20;
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(b"a").await.unwrap();
+    let (mut paused, _) = listener(context, "/live", "").await;
+    socket2::SockRef::from(&paused).set_recv_buffer_size(256 << 10).unwrap();
+    let (mut quick, _) = listener(context, "/live", "").await;
+    let mut piece = vec![b'a'; PIECE_BYTES];
+    for _ in 0..PIECES {
+        sender.write_all(&piece).await.unwrap();
+        timeout(LIMIT, quick.read_exact(&mut piece)).await.unwrap().unwrap();
+    }
+    sender.write_all(b"!").await.unwrap();
+    assert_eq!(read_to(&mut quick, "!").await, "a!");
+    let mut heard = Vec::new();
+    while !heard.ends_with(b"!") {
+        assert!(timeout(LIMIT, paused.read_buf(&mut heard)).await.unwrap().unwrap() > 0, "it stays connected");
+    }
+    assert!(heard.len() < PIECE_BYTES, "{} bytes", heard.len());
+    assert_eq!(context.metrics.air.slow_listeners_total.get(), 1);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside() {
+    let proxies = ["127.0.0.1", "10.0.0.0/8"];
+    let cluster =
+        Cluster::start_with(2, |index, config| config.trusted_proxies = vec![proxies[index].parse().unwrap()]).await;
+    let (trusting, other) = (cluster.context(0), cluster.context(1));
+    let mounted = create(trusting, "/live", MountSettings::default()).await;
+    let mut sender = source(trusting, &mounted, "/live", "").await;
+    sender.write_all(b"one;").await.unwrap();
+    let said = "X-Forwarded-For: 192.0.2.1\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: radio.example\r\n";
+    for page in ["/live.m3u", "/status-json.xsl"] {
+        let is_outside = async |context| {
+            ask(context, &format!("GET {page} HTTP/1.0\r\n{said}\r\n")).await.contains("https://radio.example/live")
+        };
+        eventually(page, async || is_outside(trusting).await.then_some(())).await;
+        assert!(!is_outside(other).await);
+    }
+    let by_protocol = format!("PROXY TCP4 192.0.2.2 10.0.0.1 9 80\r\nGET /live HTTP/1.0\r\n{said}\r\n");
+    assert!(ask(other, &by_protocol).await.contains(" 400 "));
+    let _all = (
+        listener(trusting, "/live", said).await,
+        send(trusting, &by_protocol).await,
+        listener(other, "/live", said).await,
+    );
+    for ip in ["192.0.2.1", "192.0.2.2", "127.0.0.1"] {
+        page_says(trusting, &mounted, "/admin/listclients?mount=/live", &format!("<IP>{ip}</IP>")).await;
+    }
+    cluster.shutdown().await;
+}
