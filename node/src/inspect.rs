@@ -81,7 +81,6 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
             Some(own),
             "It is renewed by itself: the node's log says what hinders it.",
         );
-        add("the cluster's CA", valid_s(credentials.ca()), "A cluster that is restored from a backup has a new one.");
     }
     if let Some(files) = &context.config.client_tls.files {
         let renewal = "Put a new one in its place: it is read without a restart.";

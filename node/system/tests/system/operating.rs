@@ -85,11 +85,10 @@ fn parent_zone(cluster: &Cluster) -> Job {
 #[test]
 #[ignore = "needs root, network namespaces, nsd, unbound and icecast2"]
 fn the_records_that_doctor_prints_delegate_the_domain_and_a_firewall_is_found() {
-    let cluster = Cluster::up(2);
+    let cluster = Cluster::up_with(2, &["--icecast", "auto"]);
     let doctor = |topic: &str, severity: &str, text: &str| {
         let look = || {
             let all = cluster.json(1, &["doctor", "--resolver", "127.0.0.1"]);
-            println!("{all}");
             let is_it =
                 |it: &&Value| it["topic"] == topic && it["severity"] == severity && it.to_string().contains(text);
             all["findings"].as_array()?.iter().find(is_it)?["cure"].as_str().map(str::to_owned)
