@@ -11,6 +11,7 @@ mod duration;
 mod error;
 mod exit;
 mod files;
+mod generate;
 mod help;
 mod json;
 mod keep;
@@ -55,6 +56,11 @@ const ROWS: u16 = 24;
 const WIDTH: u16 = 80;
 
 fn main() -> ExitCode {
+    if let Some(dir) = generate::asked() {
+        return generate::write(dir)
+            .map_or_else(|error| report(&CliError::Output(error), Output::Table), |()| Exit::Ok)
+            .into();
+    }
     let args = match near_words::parse(&std::env::args_os().collect::<Vec<_>>()) {
         Ok(args) => args,
         Err(error) if error.use_stderr() && is_check() => return check_failed(&error).into(),

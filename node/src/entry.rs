@@ -6,9 +6,8 @@ use clap::Parser;
 
 use crate::{
     config::{
-        EnvironmentFiles,
+        Layers,
         args::{Cli, CliCommand},
-        with_environment,
     },
     log, priority, process,
     watchdog::{self, Patience},
@@ -25,18 +24,21 @@ pub fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     autoradio_cluster::tls::install_provider();
-    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-    let variable = |name: &str| std::env::var(name).ok();
-    let files = EnvironmentFiles::read(variable);
-    // A variable that is set to nothing says “none”, whatever the files say.
-    let cli = Cli::parse_from(with_environment(words, |name| variable(name).or_else(|| files.get(name))));
+    let layers = match Layers::read() {
+        Ok(layers) => layers,
+        Err(reason) => {
+            log::say(reason);
+            return ExitCode::FAILURE;
+        }
+    };
+    let cli = Cli::parse_from(&layers.words);
     if let CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. } = &cli.command {
         priority::raise();
         if let Err(error) = log::start(options) {
             log::say(format_args!("the log cannot be written: {error}"));
             return ExitCode::FAILURE;
         }
-        for complaint in &files.complaints {
+        for complaint in &layers.complaints {
             tracing::warn!("{complaint}");
         }
     }

@@ -8,6 +8,7 @@ pub mod context;
 pub mod daemon;
 pub mod demo;
 mod entry;
+mod generate;
 mod inspect;
 pub mod log;
 pub mod metrics;
@@ -17,6 +18,7 @@ pub mod process;
 mod progress;
 mod rate;
 mod restart;
+mod service;
 pub mod status;
 pub mod watchdog;
 

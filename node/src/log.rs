@@ -230,8 +230,8 @@ pub fn start(options: &Options) -> io::Result<()> {
     // Colours only where somebody looks at them.
     let lines = lines.with_ansi(io::stderr().is_terminal());
     match options.log_format {
-        LogFormat::Text => lines.init(),
-        LogFormat::Journal => lines.without_time().with_ansi(false).init(),
+        LogFormat::Text if !autoradio_process::socket_unit::is_expected() => lines.init(),
+        LogFormat::Text | LogFormat::Journal => lines.without_time().with_ansi(false).init(),
         LogFormat::Json => lines.with_ansi(false).event_format(json::Objects).init(),
     }
     for word in no_levels(&options.log_level) {

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use autoradio_process::life::Life;
+use autoradio_process::{hardware, life::Life};
 use prometheus_client::{
     encoding::text::{encode_eof, encode_registry},
     metrics::counter::Counter,
@@ -30,6 +30,7 @@ pub struct Metrics {
     pub life: Life,
     reports: AtomicU64,
     sent_rate: Mutex<RateMeter>,
+    device_rate: Mutex<RateMeter>,
 }
 
 impl Default for Metrics {
@@ -43,6 +44,7 @@ impl Default for Metrics {
             life: Life::default(),
             reports: AtomicU64::new(0),
             sent_rate: Mutex::default(),
+            device_rate: Mutex::default(),
         };
         metrics.register();
         metrics
@@ -68,6 +70,12 @@ impl Metrics {
     pub(crate) fn sent_rate(&self) -> u64 {
         let mut meter = self.sent_rate.lock().expect("nothing panics while it holds the meter");
         meter.rate(self.life.uptime(), self.air.sent_bytes_total.get())
+    }
+
+    /// The same of all that a network device sends, whoever on this machine sends it.
+    pub(crate) fn device_rate(&self, device: Option<&str>) -> u64 {
+        let Some(sent) = device.and_then(hardware::sent_bytes) else { return 0 };
+        self.device_rate.lock().expect("nothing panics while it holds the meter").rate(self.life.uptime(), sent)
     }
 
     /// Prometheus' text exposition: the counters, then what `more` registers for this one scrape, what was written before

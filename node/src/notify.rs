@@ -29,7 +29,8 @@ pub(super) fn ready(status: &str) {
 
 /// What `systemctl status` shows.
 pub(super) fn status(status: &str) {
-    send(&[NotifyState::Status(status)]);
+    // A second line would be read as another order.
+    send(&[NotifyState::Status(&status.replace(char::is_control, " "))]);
 }
 
 /// The daemon is ending.

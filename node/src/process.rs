@@ -24,7 +24,7 @@ use crate::{
         resolve,
     },
     daemon::{Daemon, SetupError, Start, StartError, identity, socket},
-    log, notify, progress, restart,
+    log, notify, progress, restart, service,
     watchdog::{self, Ending},
 };
 
@@ -87,6 +87,10 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
             log::answer(format_args!("autoradio-node {}", env!("CARGO_PKG_VERSION")));
             return Ok(ExitCode::SUCCESS);
         }
+        CliCommand::Generate { dir } => {
+            crate::generate::write(&dir)?;
+            return Ok(ExitCode::SUCCESS);
+        }
         CliCommand::Demo { seconds } => {
             crate::demo::run(seconds).await?;
             return Ok(ExitCode::SUCCESS);
@@ -115,6 +119,7 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
         tell(&reply, &start);
         return Ok(ExitCode::SUCCESS);
     }
+    service::refuse_root(&config.data_dir)?;
     let mut signals = Signals::heed(ending)?;
     let Some(daemon) = signals.or(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
     let daemon = daemon?;
@@ -172,21 +177,25 @@ fn configure(options: &Options, facts: Facts) -> anyhow::Result<Config> {
 /// `autoradio-node run`.
 async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
     let _progress = progress::show(&config);
+    service::refuse_root(&config.data_dir)?;
     let mut signals = Signals::heed(ending)?;
     let Some(daemon) = signals.or(Daemon::open(config)).await else { return Ok(ExitCode::SUCCESS) };
     let daemon = daemon?;
+    daemon.read_config_by(crate::config::read_again);
     match signals.or(daemon.start(Start::Found)).await {
         None => return Ok(stop(daemon, 0, ending).await),
         Some(Ok(reply)) => notify::ready(&format!("node {} of cluster {}", reply.node_id, reply.cluster_id)),
-        Some(Err(SetupError::Start(error @ StartError::NotInitialised))) => {
-            tracing::warn!("{error}");
-            notify::ready(&error.to_string());
+        Some(Err(SetupError::Start(StartError::NotInitialised))) => {
+            let next = service::waiting(&daemon.config()).await;
+            tracing::warn!("{next}");
+            notify::ready(&next);
         }
         Some(Err(error)) => {
             stop(daemon, EXIT_FAILURE, ending).await;
             return Err(error.into());
         }
     }
+    service::start(&daemon);
     until_the_end(daemon, signals, ending).await
 }
 

@@ -1,6 +1,7 @@
 //! Authoritative DNS for the cluster's domain, over UDP and TCP. The answers are `autoradio_policy::dns`'s.
 
 mod context;
+mod datagram;
 mod handler;
 mod limit;
 pub mod lookup;

@@ -26,6 +26,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
+    datagram::Datagrams,
     handler::{form_error, truncated},
     limit::{RateLimit, Verdict},
     reply::answer,
@@ -91,16 +92,16 @@ impl<H: RequestHandler> Server<H> {
     }
 
     async fn udp_loop(self: Arc<Self>, socket: UdpSocket) -> io::Result<()> {
-        let mut buffer = vec![0; MAX_UDP_REQUEST];
+        let (mut socket, mut buffer) = (Datagrams::new(socket)?, vec![0; MAX_UDP_REQUEST]);
         loop {
-            let (length, client) = tokio::select! {
-                received = socket.recv_from(&mut buffer) => received?,
+            let (length, ends) = tokio::select! {
+                received = socket.receive(&mut buffer) => received?,
                 () = self.stop.cancelled() => return Ok(()),
             };
             let request = buffer.get(..length).unwrap_or_default();
-            let Some(response) = self.respond(request, client, Protocol::Udp).await else { continue };
+            let Some(response) = self.respond(request, ends.client, Protocol::Udp).await else { continue };
             // A full send buffer drops the answer: the client asks again, and the loop never waits.
-            if socket.try_send_to(&response, client).is_err() {
+            if socket.answer(&response, &ends).is_err() {
                 self.metrics.dropped_total.inc();
             }
         }
@@ -155,6 +156,7 @@ impl<H: RequestHandler> Server<H> {
         if bytes.get(2).is_none_or(|flags| flags & 0x80 != 0) {
             return None;
         }
+        let client = SocketAddr::new(client.ip().to_canonical(), client.port());
         let verdict = match protocol {
             // Over TCP the address is proven, and connections are bounded.
             Protocol::Tcp => Verdict::Answer,

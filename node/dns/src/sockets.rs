@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr};
 
+use autoradio_process::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, UdpSocket};
 
@@ -44,6 +45,9 @@ fn bind_once(address: SocketAddr) -> io::Result<Sockets> {
 
 /// The TCP listener.
 pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
+    if let Some(listener) = inherited::tcp_listener(address)? {
+        return TcpListener::from_std(listener);
+    }
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
@@ -61,6 +65,9 @@ pub(super) fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
 }
 
 fn udp_socket(address: SocketAddr, share_port: bool) -> io::Result<Socket> {
+    if let Some(socket) = inherited::udp_socket(address)? {
+        return Ok(socket.into());
+    }
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
     if address.is_ipv6() {
         socket.set_only_v6(true)?;

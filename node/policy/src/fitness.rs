@@ -2,7 +2,7 @@
 
 use autoradio_machine::{Member, NodeId};
 
-use crate::{ClusterView, Load};
+use crate::{ClusterView, Load, own_address::is_behind_nat};
 
 /// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost.
 pub const HEARD_LIMIT_MS: u64 = 3_000;
@@ -24,6 +24,9 @@ pub enum Unfit {
     /// Taken out of service by an operator.
     #[error("it is drained")]
     Drained,
+    /// Listeners of the others would not reach it.
+    #[error("it has only a private address, and others have public ones")]
+    BehindNat,
     /// At its bound of listeners.
     #[error("it has as many listeners as --max-clients allows")]
     ClientsFull,
@@ -47,6 +50,9 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     }
     if member.drained {
         return Err(Unfit::Drained);
+    }
+    if is_behind_nat(&view.catalog, member) {
+        return Err(Unfit::BehindNat);
     }
     if clients_percent(member, &heard.load) >= FULL_PERCENT {
         return Err(Unfit::ClientsFull);

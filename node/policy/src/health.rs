@@ -134,6 +134,9 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) => problems.push(format!(
             "{who} gets no new listeners: {reason}. Raise the limit there or add a node."
         )),
+        Err(reason @ Unfit::BehindNat) => problems.push(format!(
+            "{who} gets no listeners: {reason}. Give it the one that they reach it by: --public-ip."
+        )),
         Err(Unfit::Drained | Unfit::Unknown) | Ok(()) => {}
     }
     let Some(heard) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };

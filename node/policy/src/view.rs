@@ -80,7 +80,7 @@ pub struct Load {
     pub uptime_s: u64,
     /// Listeners now.
     pub listeners: u32,
-    /// Sent to listeners, in bytes a second, over the last few seconds.
+    /// Sent by its network device, or to listeners where that is more, in bytes a second, over the last few seconds.
     pub sent_bytes_per_s: u64,
     /// Applied log index.
     pub applied_index: u64,

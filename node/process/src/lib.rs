@@ -3,10 +3,13 @@
 pub mod accept_errors;
 pub mod backoff;
 pub mod connection_limits;
+pub mod hardware;
 pub mod inherited;
 pub mod lasting;
 pub mod life;
 pub mod open_files;
 pub mod parcel;
 pub mod port_owner;
+pub mod port_service;
+pub mod socket_unit;
 pub mod until_sent;

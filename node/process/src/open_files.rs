@@ -5,7 +5,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// `--max-clients` where nothing is said.
+/// `--max-clients` where nothing is said, and files are scarce.
 pub const DEFAULT_MAX_CLIENTS: u32 = 1_000;
 
 /// What the node needs for itself, whoever connects: log, database and snapshots (some 30), sockets that listen, the
@@ -121,6 +121,12 @@ impl Default for Places {
         let granted = Self::files_wanted(DEFAULT_MAX_CLIENTS);
         Self::new(DEFAULT_MAX_CLIENTS, granted).expect("what is wanted is enough")
     }
+}
+
+/// How far this process may raise its bound on open files.
+#[must_use]
+pub fn hard_limit() -> u64 {
+    getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX)
 }
 
 /// Raises the bound on open files to `wanted`, or as far as the system lets this process; how many it may open then.

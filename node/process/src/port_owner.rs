@@ -7,6 +7,8 @@ use std::{
     path::Path,
 };
 
+use crate::{port_service, socket_unit};
+
 /// The system's tables of sockets, and the state that those which have a port are in there (`proc(5)`).
 const TABLES: [(&str, &str); 4] =
     [("/proc/net/tcp", "0A"), ("/proc/net/tcp6", "0A"), ("/proc/net/udp", "07"), ("/proc/net/udp6", "07")];
@@ -18,10 +20,13 @@ pub fn why(addr: SocketAddr, error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => match owner(addr) {
             Some(program) => format!("{program} has this port"),
-            None => format!("another program has this port (as root, ss -tulpn 'sport = :{}' names it)", addr.port()),
+            None => port_service::conflict(addr.port()).unwrap_or_else(|| {
+                format!("another program has this port (as root, ss -tulpn 'sport = :{}' names it)", addr.port())
+            }),
         },
+        ErrorKind::PermissionDenied if socket_unit::has_failed() => port_service::socket_unit_failure(),
         ErrorKind::PermissionDenied => {
-            "this user may not, since ports below 1024 take root, or CAP_NET_BIND_SERVICE as the service has it".into()
+            "this user may not, since ports below 1024 take root, CAP_NET_BIND_SERVICE, or autoradio-node.socket".into()
         }
         ErrorKind::AddrNotAvailable => "no interface of this machine has this address".into(),
         _ => error.to_string(),

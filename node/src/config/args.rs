@@ -2,7 +2,6 @@
 
 use std::{net::IpAddr, path::PathBuf};
 
-use autoradio_process::open_files::DEFAULT_MAX_CLIENTS;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// The daemon of an autoradio cluster: keeps radio streams on the air.
@@ -10,7 +9,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 #[command(name = "autoradio-node", version, disable_help_subcommand = true)]
 #[command(after_help = "Every option is also read from the environment: --max-clients from AUTORADIO_MAX_CLIENTS.\n\
     etcd's own are also read under etcd's names: ETCD_NAME, ETCD_INITIAL_CLUSTER, and so on.\n\
-    Variables that are not set are looked up in /etc/default/autoradio and /etc/default/etcd.")]
+    Variables that are not set are looked up in /etc/default/autoradio and /etc/default/etcd.\n\
+    What none of them says is taken from /etc/autoradio/autoradio.toml: max-clients = 5000.")]
 pub struct Cli {
     /// What to do.
     #[command(subcommand)]
@@ -50,6 +50,12 @@ pub enum CliCommand {
     },
     /// Print the version.
     Version,
+    /// Write manual pages, completions and autoradio.toml, for a package.
+    #[command(hide = true)]
+    Generate {
+        /// Where to.
+        dir: PathBuf,
+    },
 }
 
 /// `--initial-cluster-state`.
@@ -151,22 +157,23 @@ pub struct Options {
     /// Address that peers use [default: the first public one].
     #[arg(long)]
     pub peer_ip: Option<IpAddr>,
-    /// Network interface whose addresses are the public ones.
+    /// Network interface whose addresses are the public ones, and whose bandwidth is measured [default: that of the
+    /// default route].
     #[arg(long)]
     pub interface: Option<String>,
     /// Names for the zone's NS records [default: the first three members]. Kept by the cluster, as --domain.
     #[arg(long, value_delimiter = ',')]
     pub nameservers: Vec<String>,
-    /// At most so many listeners on this node.
+    /// At most so many listeners on this node [default: by open files, memory and bandwidth].
     // Policy takes 0 for "not known", so it would be given listeners that it refuses.
-    #[arg(long, default_value_t = DEFAULT_MAX_CLIENTS, value_parser = clap::value_parser!(u32).range(1..))]
-    pub max_clients: u32,
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub max_clients: Option<u32>,
+    /// Bandwidth of this node in Mbit/s; 0 for no limit [default: the interface's speed, or 1000].
+    #[arg(long)]
+    pub bwlimit: Option<u32>,
     /// Reverse proxies whose word on their clients counts (X-Forwarded-*, Forwarded, PROXY protocol): addresses or networks.
     #[arg(long, value_delimiter = ',')]
     pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
-    /// Bandwidth of this node in Mbit/s.
-    #[arg(long, default_value_t = 100)]
-    pub bwlimit: u32,
     /// How listeners are spread. Kept by the cluster, as --domain.
     #[arg(long)]
     pub lb_policy: Option<String>,

@@ -31,11 +31,17 @@ const ETCD: [&str; 17] = [
 /// Subcommands that take options.
 const WITH_OPTIONS: [&str; 3] = ["run", "init", "join"];
 
+/// Whether a command line is one that options are added to. Help is also for those whose files are wrong.
+pub(super) fn takes_options(arguments: &[String]) -> bool {
+    arguments.get(1).is_some_and(|word| WITH_OPTIONS.contains(&word.as_str()))
+        && !arguments.iter().any(|word| word == "--help" || word == "-h")
+}
+
 /// The command line with what the environment says of options that it does not name. A flag beats the environment,
 /// `AUTORADIO_*` beats `ETCD_*`; empty variables are none.
 #[must_use]
 pub fn with_environment(arguments: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
-    let Some(command) = arguments.get(1).filter(|word| WITH_OPTIONS.contains(&word.as_str())) else {
+    let Some(command) = arguments.get(1).filter(|_| takes_options(&arguments)) else {
         return arguments;
     };
     let variable = |name: String| variable(&name).filter(|value| !value.trim().is_empty());

@@ -1,16 +1,24 @@
 //! What the machine says of itself, for options that were not given.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket},
-    sync::mpsc,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     thread,
     time::{Duration, Instant},
 };
 
-use autoradio_process::open_files::{self, Places};
+use autoradio_policy::own_address::is_private;
+use autoradio_process::{
+    open_files::{self, Places},
+    socket_unit,
+};
 use socket2::{Domain, Socket, Type};
 
-use super::{args::Options, client_tls::OwnFiles};
+use super::{
+    args::Options,
+    capacity::Capacity,
+    client_tls::OwnFiles,
+    host_name::{look_up, public_addresses},
+};
 
 /// Addresses that stand for “elsewhere”; nothing is ever sent to them (RFC 5737, RFC 3849).
 const ELSEWHERE: [IpAddr; 2] =
@@ -21,9 +29,6 @@ const NETWORK_PATIENCE: Duration = Duration::from_secs(30);
 
 /// How often it is looked at meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-
-/// How long the host name may be looked up: a name server that does not answer would take half a minute.
-const RESOLVER_LIMIT: Duration = Duration::from_secs(5);
 
 /// What the machine says of itself.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +47,10 @@ pub struct Facts {
     pub own_files: OwnFiles,
     /// How many files this process may open.
     pub open_files: u64,
+    /// Its memory, and its network device.
+    pub capacity: Capacity,
+    /// Where systemd listens for this process.
+    pub activated: Vec<SocketAddr>,
 }
 
 impl Facts {
@@ -71,9 +80,15 @@ impl Facts {
     pub fn gather(options: &Options) -> Self {
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         // Where it is said, no name server has to be asked.
-        let host_ips = if options.public_ip.is_empty() { look_up(&host_name) } else { Vec::new() };
+        let mut host_ips = if options.public_ip.is_empty() { look_up(&host_name) } else { Vec::new() };
         let route_ips: Vec<IpAddr> =
             ELSEWHERE.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
+        if options.public_ip.is_empty() && route_ips.iter().any(|ip| is_private(*ip)) {
+            // Perhaps behind a router that translates addresses.
+            let public = public_addresses(&host_name, &host_ips, &options.data_dir);
+            host_ips.retain(|ip| is_private(*ip));
+            host_ips.extend(public);
+        }
         let candidates = options.public_ip.iter().chain(&options.peer_ip).chain(&host_ips).chain(&route_ips);
         let is_here = |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_ok();
         let mut local_ips: Vec<IpAddr> = candidates.copied().filter(is_here).collect();
@@ -84,31 +99,20 @@ impl Facts {
         local_ips.sort();
         local_ips.dedup();
         let ipv6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
-        let open_files = open_files::raise(Places::files_wanted(options.max_clients));
-        Self { host_name, host_ips, route_ips, local_ips, ipv6, own_files: OwnFiles::look(), open_files }
+        let (capacity, activated) = (Capacity::look(options), socket_unit::addresses());
+        let open_files = open_files::raise(Places::files_wanted(capacity.clients(options).value));
+        Self {
+            host_name,
+            host_ips,
+            route_ips,
+            local_ips,
+            ipv6,
+            own_files: OwnFiles::look(),
+            open_files,
+            capacity,
+            activated,
+        }
     }
-}
-
-/// The addresses of a name, without loopback ones.
-fn look_up(name: &str) -> Vec<IpAddr> {
-    let (tell, told) = mpsc::channel();
-    let asked = name.to_owned();
-    // It cannot be given up; the thread ends when the resolver does.
-    thread::spawn(move || tell.send((asked.as_str(), 0).to_socket_addrs().map(Iterator::collect::<Vec<_>>)));
-    let found = match told.recv_timeout(RESOLVER_LIMIT) {
-        Ok(Ok(found)) => found,
-        Ok(Err(error)) => {
-            tracing::debug!(%error, name, "the host name has no address");
-            Vec::new()
-        }
-        Err(_) => {
-            tracing::warn!("the name server does not answer who {name} is: taking the address that leads to others");
-            Vec::new()
-        }
-    };
-    let mut ips: Vec<IpAddr> = found.iter().map(SocketAddr::ip).filter(|ip| !ip.is_loopback()).collect();
-    ips.dedup();
-    ips
 }
 
 /// The address that packets to `to` leave from.

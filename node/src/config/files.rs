@@ -1,5 +1,5 @@
-//! `/etc/default/autoradio` and `/etc/default/etcd`: systemd reads them for the service (`EnvironmentFile=`), and
-//! this for a person who starts the program by hand. The form is that of systemd.exec(5): `KEY=value` lines, no shell.
+//! `/etc/default/autoradio` and `/etc/default/etcd`: read here and not by systemd, so that a daemon that runs
+//! can read them again. The form is that of systemd.exec(5): `KEY=value` lines, no shell.
 
 use std::{collections::BTreeMap, io::Read, path::PathBuf};
 
@@ -10,7 +10,7 @@ const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
 const FILES: &str = "/etc/default/autoradio:/etc/default/etcd";
 
 /// A file of a few dozen options is far smaller.
-const FILE_BYTES_MAX: u64 = 64 << 10;
+pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
 
 /// What the files say.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -1,16 +1,20 @@
 //! A node's configuration, whole and checked; made from arguments and environment by `args`, or by hand in tests.
 
 pub mod args;
+mod capacity;
 mod client_tls;
 mod environment;
 mod facts;
 mod files;
+mod host_name;
 mod keeping;
+mod layers;
 mod listed;
 mod reporting;
 mod resolve;
 #[cfg(test)]
 pub(crate) mod sample;
+pub mod toml_file;
 mod urls;
 
 pub use autoradio_air::ProgramMode;
@@ -19,6 +23,7 @@ pub use environment::with_environment;
 pub use facts::Facts;
 pub use files::EnvironmentFiles;
 pub use keeping::Keeping;
+pub use layers::{Layers, read_again};
 pub use reporting::{Addresses, Reporting, Statsd};
 pub use resolve::{ConfigError, resolve};
 
@@ -40,6 +45,15 @@ pub enum ClusterState {
     New,
     /// Join one that exists.
     Existing,
+}
+
+/// What a node found out by itself.
+#[derive(Clone, Debug, Default)]
+pub struct Detected {
+    /// The network device whose bandwidth is measured.
+    pub device: Option<String>,
+    /// What was taken for options that nobody gave, and why.
+    pub notes: Vec<String>,
 }
 
 /// Everything a node is told.
@@ -81,14 +95,16 @@ pub struct Config {
     pub admin_socket: Option<PathBuf>,
     /// Addresses that DNS gives for this node.
     pub public_ips: Vec<IpAddr>,
-    /// At most so many listeners (1,000), or fewer where the system grants fewer open files.
+    /// At most so many listeners, or fewer where the system grants fewer open files.
     pub max_clients: u32,
     /// Reverse proxies whose word on their clients counts.
     pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
     /// How many connections of each kind there may be.
     pub places: Places,
-    /// Bandwidth in Mbit/s (100).
+    /// Bandwidth in Mbit/s.
     pub bwlimit_mbit_per_s: u32,
+    /// What the node found out by itself.
+    pub detected: Detected,
     /// The leader's heartbeat (200 ms).
     pub heartbeat: Duration,
     /// Election timeout, least and most (600 to 1,000 ms).

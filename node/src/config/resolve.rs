@@ -7,13 +7,14 @@ use std::{
 };
 
 use super::{
-    ClusterState, Config, ProgramMode,
+    ClusterState, Config, Detected, ProgramMode,
     args::{Options, StateArg},
     client_tls,
     facts::Facts,
     urls::{Scheme, listen_urls, urls},
 };
 use autoradio_machine::{Setting, Settings};
+use autoradio_policy::own_address;
 use autoradio_process::open_files::Places;
 
 /// Peers are reached by TLS, or without where the administrator says so.
@@ -41,7 +42,9 @@ pub(super) fn wrong(option: &'static str, value: &str, reason: impl Into<String>
 /// [`ConfigError`], for the first option that cannot be used.
 pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> {
     refuse_what_is_not_there(options)?;
-    let public_ips = public_ips(options, facts);
+    let (public_ips, address_note) = public_ips(options, facts);
+    let (listeners, bandwidth) = (facts.capacity.clients(options), facts.capacity.bandwidth(options));
+    let notes = [address_note, bandwidth.note, listeners.note].into_iter().flatten().collect();
     let peer_ip = options.peer_ip.or(public_ips.first().copied()).unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
     let peer_listen = peer_listen(options, facts)?;
     let peer_port = peer_listen.first().map_or(2380, SocketAddr::port);
@@ -53,11 +56,11 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
     let clients = client_tls::resolve(options, facts, peer_ip)?;
     let initial_cluster = super::listed::initial_cluster(list)?;
     let (name, peer_urls) = super::listed::own(options, facts, &initial_cluster, given_peer_urls, default_peer_urls)?;
-    let places = places(options, facts)?;
+    let places = places(listeners.value, facts.open_files)?;
     Ok(Config {
         name,
         data_dir: options.data_dir.clone(),
-        dns_listen: dns_listen(options, facts, &public_ips)?,
+        dns_listen: activated(facts, dns_listen(options, facts, &public_ips)?),
         given: given(options)?,
         peer_listen,
         client_listen: clients.plain,
@@ -79,7 +82,8 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         max_clients: places.listeners,
         trusted_proxies: options.trusted_proxies.clone(),
         places,
-        bwlimit_mbit_per_s: options.bwlimit,
+        bwlimit_mbit_per_s: bandwidth.value,
+        detected: Detected { device: facts.capacity.device.clone(), notes },
         heartbeat: autoradio_store::Options::HEARTBEAT,
         election: autoradio_store::Options::ELECTION,
         level: autoradio_machine::Level::KNOWN,
@@ -109,8 +113,7 @@ fn refuse_what_is_not_there(options: &Options) -> Result<(), ConfigError> {
     Ok(())
 }
 
-fn places(options: &Options, facts: &Facts) -> Result<Places, ConfigError> {
-    let (asked, granted) = (options.max_clients, facts.open_files);
+fn places(asked: u32, granted: u64) -> Result<Places, ConfigError> {
     Places::new(asked, granted).ok_or_else(|| {
         let (needed, wanted) = (Places::files_needed(), Places::files_wanted(asked));
         let reason = format!(
@@ -121,10 +124,40 @@ fn places(options: &Options, facts: &Facts) -> Result<Places, ConfigError> {
     })
 }
 
-fn public_ips(options: &Options, facts: &Facts) -> Vec<IpAddr> {
-    let by_interface = options.interface.as_ref().map(|_| facts.route_ips.clone()).unwrap_or_default();
-    let choices = [options.public_ip.clone(), by_interface, facts.host_ips.clone(), facts.route_ips.clone()];
-    choices.into_iter().find(|ips| !ips.is_empty()).unwrap_or_default()
+/// The addresses that are published, and why these where they were not given.
+fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>) {
+    if !options.public_ip.is_empty() {
+        return (options.public_ip.clone(), None);
+    }
+    let sources: [(&str, &[IpAddr]); 3] = [
+        ("--interface", if options.interface.is_some() { &facts.route_ips } else { &[] }),
+        ("the host name", &facts.host_ips),
+        ("the default route", &facts.route_ips),
+    ];
+    let Some((source, ips)) = own_address::choose(&sources) else { return (Vec::new(), None) };
+    let remark = if ips.iter().all(|ip| own_address::is_private(*ip)) {
+        ". It is private: for listeners beyond this network, set public-ip in /etc/autoradio/autoradio.toml"
+    } else if ips.iter().any(|ip| !facts.local_ips.contains(ip)) {
+        ", which is a router's (NAT)"
+    } else {
+        ""
+    };
+    let list = ips.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    (ips, Some(format!("taking --public-ip {list}: the address of {source}{remark}")))
+}
+
+/// These addresses, but systemd's for each port that it listens at: the service could not bind others.
+fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let mut all = Vec::new();
+    for address in wanted {
+        let given: Vec<_> = facts.activated.iter().filter(|given| given.port() == address.port()).collect();
+        match given.first() {
+            None => all.push(address),
+            Some(first) if all.contains(first) => {}
+            Some(_) => all.extend(given),
+        }
+    }
+    all
 }
 
 fn peer_listen(options: &Options, facts: &Facts) -> Result<Vec<SocketAddr>, ConfigError> {
@@ -142,14 +175,14 @@ fn http_listen(options: &Options, facts: &Facts) -> Result<Vec<SocketAddr>, Conf
     if options.http_listen.is_empty() {
         return Ok(everywhere(facts, 80));
     }
-    addresses("http-listen", &options.http_listen)
+    addresses("http-listen", &options.http_listen).map(|given| activated(facts, given))
 }
 
 /// A port on all addresses: a machine may have only those of IPv6.
 fn everywhere(facts: &Facts, port: u16) -> Vec<SocketAddr> {
     let four = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let six = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port);
-    if facts.ipv6 { vec![four, six] } else { vec![four] }
+    activated(facts, if facts.ipv6 { vec![four, six] } else { vec![four] })
 }
 
 fn dns_listen(options: &Options, facts: &Facts, public_ips: &[IpAddr]) -> Result<Vec<SocketAddr>, ConfigError> {

@@ -15,6 +15,7 @@ fn facts() -> Facts {
         ipv6: true,
         own_files: Default::default(),
         open_files: 20_000,
+        ..Facts::default()
     }
 }
 
@@ -49,6 +50,16 @@ fn nothing_given_is_enough() {
     assert!(config.given.is_empty(), "what all nodes share is the cluster's");
     assert_eq!(config.data_dir, Path::new("/var/lib/autoradio"));
     assert!(config.admin_socket.is_some());
+}
+
+#[test]
+fn systemds_addresses_count_for_its_ports() {
+    let activated = ["[::]:53", "[::]:80"].map(|at| at.parse().unwrap());
+    let with = |words: &[&str]| resolve(&options(words), &Facts { activated: activated.into(), ..facts() }).unwrap();
+    assert_eq!([with(&[]).dns_listen, with(&[]).http_listen].concat(), activated);
+    let config = with(&["--http-listen=0.0.0.0:80,0.0.0.0:8080", "--dns-listen=none"]);
+    assert_eq!(config.http_listen, [activated[1], "0.0.0.0:8080".parse().unwrap()]);
+    assert_eq!(config.dns_listen, []);
 }
 
 #[test]
@@ -119,7 +130,7 @@ fn each_wrong_option_says_what_would_be_right() {
 #[test]
 fn a_system_that_grants_few_files_gets_fewer_listeners_and_one_that_grants_none_is_told_so() {
     let with = |open_files| {
-        let options = Options { max_clients: 5_000, ..options(&[]) };
+        let options = Options { max_clients: Some(5_000), ..options(&[]) };
         resolve(&options, &Facts { open_files, ..facts() })
     };
     let config = with(1_024).unwrap();

@@ -29,6 +29,7 @@ pub(crate) fn config() -> Config {
         trusted_proxies: vec![],
         places: Default::default(),
         bwlimit_mbit_per_s: 100,
+        detected: Default::default(),
         heartbeat: Duration::from_millis(250),
         election: (Duration::from_secs(1), Duration::from_secs(2)),
         level: autoradio_machine::Level::KNOWN,

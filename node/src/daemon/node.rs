@@ -95,12 +95,17 @@ impl Node {
     /// [`StartError`]; `AlreadyMember` where it is on disk and `start` is not [`Start::Found`].
     pub async fn start_as(config: Config, start: Start) -> Result<Self, StartError> {
         recover::finish(&config).await?;
+        // Who only waits needs no port, and is not ended by one that is taken.
+        if start == Start::Found && config.initial_cluster.is_empty() && identity::on_disk(&config)?.is_none() {
+            return Err(StartError::NotInitialised);
+        }
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
         let saved = succession::receive(config.http_listen.clone()).await;
         let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
+        config.detected.notes.iter().for_each(|note| tracing::info!("{note}"));
         let core = Core::start(config, found, peer_listeners).await?;
         let node = core.node;
         let started = async {

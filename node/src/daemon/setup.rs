@@ -1,7 +1,11 @@
 //! [`Daemon`]: the admin socket, and the node behind it once there is one. `init` and `join` turn a daemon that waits
 //! into a node, in the same process.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use autoradio_cluster::{
     membership,
@@ -78,8 +82,12 @@ pub struct Daemon {
     inner: Arc<Inner>,
 }
 
+/// Reads the configuration as it is now; may block.
+type ReadConfig = fn() -> Result<Config, String>;
+
 struct Inner {
-    config: Config,
+    config: watch::Sender<Config>,
+    read_config: OnceLock<ReadConfig>,
     node: Mutex<Option<Node>>,
     context: watch::Sender<Presence>,
     stop: CancellationToken,
@@ -101,7 +109,8 @@ impl Daemon {
             None => (None, None),
         };
         let inner = Inner {
-            config,
+            config: watch::Sender::new(config),
+            read_config: OnceLock::new(),
             node: Mutex::default(),
             context: watch::Sender::new(Err(Absent::Starting)),
             stop: CancellationToken::new(),
@@ -121,13 +130,37 @@ impl Daemon {
             let services = services.add_service(admin::ops(daemon.inner.context.subscribe()));
             let router = services.prepare().into_axum_router();
             let router = router.reset_fallback().fallback(client_port::unknown);
-            let limits = Limits::with_places(daemon.inner.config.places.admin);
+            let limits = Limits::with_places(daemon.config().places.admin);
             let own = (Listener::Unix(listener), router, limits);
             daemon.lasting().keep("the admin socket", own, |(listener, router, limits), stop| {
                 Box::pin(http::serve(listener, router.clone(), *limits, stop))
             });
         }
         Ok(daemon)
+    }
+
+    /// What a node is started with.
+    pub(crate) fn config(&self) -> Config {
+        self.inner.config.value()
+    }
+
+    /// Lets the daemon read its configuration again before it becomes a node: it was started by its installation, before anybody
+    /// could write one.
+    pub(crate) fn read_config_by(&self, read: ReadConfig) {
+        self.inner.read_config.get_or_init(|| read);
+    }
+
+    /// Does so, unless it is a node already.
+    pub(crate) async fn read_config_again(&self) -> Result<(), String> {
+        let Some(read) = self.inner.read_config.get().filter(|_| self.inner.context.value().is_err()) else {
+            return Ok(());
+        };
+        let config = tokio::task::spawn_blocking(*read).await.map_err(|error| error.to_string())??;
+        if config.data_dir != self.config().data_dir {
+            return Err("data-dir was changed; first: systemctl restart autoradio-node".into());
+        }
+        drop(self.inner.config.send_replace(config));
+        Ok(())
     }
 
     /// Starts the node, and waits until it has its place in the cluster unless it was found on disk.
@@ -147,7 +180,7 @@ impl Daemon {
             return Ok(reply(node.context(), true, began));
         }
         // Joining may take a minute; a daemon that is told to end must not wait for it. What was begun is on disk.
-        let mut config = self.inner.config.clone();
+        let mut config = self.config();
         config.given.extend(told);
         self.show(Err(Absent::Starting));
         let starting = Node::start_as(config, start.clone());
@@ -186,7 +219,7 @@ impl Daemon {
     }
 
     /// The owner of what the daemon needs, whatever its node does.
-    fn lasting(&self) -> Lasting {
+    pub(crate) fn lasting(&self) -> Lasting {
         Lasting::new(self.inner.tasks.clone(), self.inner.stop.clone(), Counter::default())
     }
 
@@ -196,7 +229,7 @@ impl Daemon {
         let Some(node) = slot.take_if(|node| is_it(node)) else { return };
         self.show(Err(Absent::Ending));
         node.stop().await;
-        let config = self.inner.config.clone();
+        let config = self.config();
         let kept = tokio::task::spawn_blocking(move || removed::put_aside(&config, "removed")).await;
         self.show(Err(Absent::Stranger));
         removed::tell(context, &kept.unwrap_or_else(|error| Err(std::io::Error::other(error))));
@@ -207,7 +240,7 @@ impl Daemon {
     ///
     /// # Errors
     /// It panicked.
-    pub(super) async fn own<T: Send + 'static, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, SetupError>
+    pub(crate) async fn own<T: Send + 'static, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, SetupError>
     where
         F: Future<Output = Result<T, SetupError>> + Send + 'static,
     {
@@ -219,15 +252,16 @@ impl Daemon {
     /// # Errors
     /// [`SetupError`].
     pub(super) async fn restore(&self, state: Machine) -> Result<Made, SetupError> {
+        self.read_config_again().await.map_err(|reason| StartError::Part { part: "the node", reason })?;
         let slot = self.inner.node.lock().await;
         let found = match &*slot {
             Some(node) => Some(node.context().raft.cluster_id()),
-            None => identity::on_disk(&self.inner.config)?.map(|found| found.identity.cluster_id),
+            None => identity::on_disk(&self.config())?.map(|found| found.identity.cluster_id),
         };
         if let Some(cluster_id) = found {
             return Err(StartError::AlreadyMember { cluster_id }.into());
         }
-        let config = self.inner.config.clone();
+        let config = self.config();
         let made = tokio::task::spawn_blocking(move || recover::make(&config, state)).await.map_err(broken)??.0;
         drop(slot);
         self.start_made().await?;
@@ -243,7 +277,7 @@ impl Daemon {
         let node = slot.take().ok_or(StartError::NotInitialised)?;
         self.show(Err(Absent::Starting));
         node.stop().await;
-        let recovered = recover::recover(&self.inner.config).await;
+        let recovered = recover::recover(&self.config()).await;
         drop(slot);
         match recovered {
             Ok(made) => {
@@ -391,13 +425,14 @@ fn catch_up(presence: &Presence) -> Option<CatchUp> {
 
 fn reply(context: &Context, already: bool, began: Instant) -> SetupReply {
     let voter = context.raft.status().voters.contains(&context.raft.node_id());
+    let differing = differences(&context.raft.catalog().settings, context.raft.given());
     SetupReply {
         already,
         cluster_id: hex_id(context.raft.cluster_id()),
         node_id: hex_id(context.raft.node_id()),
         role: if voter { "voter" } else { "learner" }.into(),
         took_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
-        warnings: differences(&context.raft.catalog().settings, context.raft.given()),
+        warnings: [context.config.detected.notes.clone(), differing].concat(),
         name: context.config.name.clone(),
         plain: context.config.peer_urls.iter().any(|url| url.starts_with("http://")),
     }
@@ -415,6 +450,7 @@ impl SetupService {
             Ok((setting, setting.parse(&value)?))
         };
         let told = told.into_iter().map(checked).collect::<Result<_, String>>().map_err(Status::invalid_argument)?;
+        self.daemon.read_config_again().await.map_err(Status::failed_precondition)?;
         let daemon = self.daemon.clone();
         let done = self.daemon.inner.tasks.spawn(async move { daemon.start_told(start, told).await }).await;
         match done {
@@ -435,7 +471,7 @@ impl Setup for SetupService {
             catch_up: catch_up(&context),
             cluster_id: context.as_ref().map(|context| hex_id(context.raft.cluster_id())).unwrap_or_default(),
             node_id: context.as_ref().map(|context| hex_id(context.raft.node_id())).unwrap_or_default(),
-            name: self.daemon.inner.config.name.clone(),
+            name: self.daemon.config().name,
             version: env!("CARGO_PKG_VERSION").into(),
         }))
     }

@@ -1,4 +1,4 @@
-//! The admin socket: made for the owner and the group `autoradio`, taken over only from a daemon that is gone, and removed only
+//! The admin socket: made for the owner and the group `autoradio-admin`, taken over only from a daemon that is gone, and removed only
 //! by who made it.
 
 use std::{
@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use super::StartError;
 
 /// Who may write to it administers the cluster: the owner, and where it is there the group.
-const GROUP: &str = "autoradio";
+const GROUP: &str = "autoradio-admin";
 /// The owner and the group.
 const MODE: u32 = 0o660;
 /// The owner alone.
@@ -86,13 +86,13 @@ fn admit(path: &Path, group: Option<u32>) -> Result<(), StartError> {
         tracing::info!(path = %path.display(), "the admin socket is its owner's alone: {why}");
     };
     let Some(group) = group else {
-        alone("there is no group autoradio");
+        alone("there is no group autoradio-admin");
         return Ok(());
     };
     match chown(path, None, Some(group)) {
         Ok(()) => set(MODE).map_err(|error| wrong(path, error.to_string())),
         Err(error) => {
-            alone(&format!("it could not be given to the group autoradio ({error})"));
+            alone(&format!("it could not be given to the group autoradio-admin ({error})"));
             Ok(())
         }
     }

@@ -96,6 +96,7 @@ impl Seat {
             trusted_proxies: vec![],
             places: Places::default(),
             bwlimit_mbit_per_s: 100,
+            detected: Default::default(),
             heartbeat: autoradio_store::Options::HEARTBEAT,
             election: autoradio_store::Options::ELECTION,
             level: autoradio_machine::Level::KNOWN,

@@ -23,7 +23,8 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
         listeners: u32::try_from(air.listeners.get()).unwrap_or(0),
-        sent_bytes_per_s: metrics.sent_rate(),
+        // Listeners may be served by another device than the one that is measured.
+        sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
         applied_index: ctx.raft.status().applied_index,
         icecast: air.icecast.get().to_string(),
         dns: metrics.dns.state.get().into_owned(),

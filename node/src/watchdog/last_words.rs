@@ -57,6 +57,8 @@ fn hang_up() {
             && let Ok(socket) = pidfd_getfd(&me, number, PidfdGetfdFlags::empty())
             // The runtime has one of its own, and panics when it ends.
             && getsockname(&socket).is_ok_and(|at| at.address_family() != AddressFamily::UNIX)
+            // systemd's ports would stay shut for the next process.
+            && (std::env::var_os("LISTEN_FDS").is_none() || rustix::net::getpeername(&socket).is_ok())
         {
             // One that was not connected has nobody to tell.
             let _told = shutdown(&socket, Shutdown::Both);

@@ -10,7 +10,7 @@ pub fn own_etc(etc: &Path, groups: &str) -> Vec<String> {
         fs::copy(Path::new("/etc").join(name), etc.join(name)).expect("a file of /etc is copied");
     }
     let system = fs::read_to_string("/etc/group").expect("there are groups");
-    let other = system.lines().filter(|line| !line.starts_with("autoradio:")).collect::<Vec<_>>().join("\n");
+    let other = system.lines().filter(|line| !line.starts_with("autoradio-admin:")).collect::<Vec<_>>().join("\n");
     fs::write(etc.join("group"), format!("{other}\n{groups}")).expect("a file in the own /etc");
     // `ip netns exec` has given the program a view of the file system of its own.
     let script = format!("cat /etc/hosts >{0}/hosts && mount --bind {0} /etc && exec \"$@\"", etc.display());

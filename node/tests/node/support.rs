@@ -52,6 +52,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         trusted_proxies: vec![],
         places: Places::default(),
         bwlimit_mbit_per_s: 100,
+        detected: Default::default(),
         heartbeat: Duration::from_millis(100),
         election: (Duration::from_millis(500), Duration::from_millis(1_000)),
         level: autoradio_machine::Level::KNOWN,

@@ -43,7 +43,8 @@ pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpL
         };
         let request = handover.request();
         let (stream, from) = match accepted {
-            Ok(accepted) => accepted,
+            // systemd's socket takes IPv4 as IPv6.
+            Ok((stream, from)) => (stream, std::net::SocketAddr::new(from.ip().to_canonical(), from.port())),
             Err(error) => {
                 accepting.failed(&error).await;
                 continue;

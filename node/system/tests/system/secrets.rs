@@ -10,16 +10,16 @@ use std::{
 use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, own_etc, program, wait_until};
 
 const SOON: Duration = Duration::from_secs(20);
-/// The group `autoradio` on the first host, which no other host has.
+/// The group `autoradio-admin` on the first host, which no other host has.
 const GROUP: u32 = 64_321;
 /// The password of a user that is made by etcdctl.
 const PASSWORD: &str = "correct-horse-battery";
 
-/// Two hosts; on the first there is the group `autoradio`.
+/// Two hosts; on the first there is the group `autoradio-admin`.
 fn cluster_with_a_group() -> Cluster {
     // Whatever is worth a line is written.
     let mut cluster = Cluster::idle(2, &["--log-level", "trace"]);
-    for (n, groups) in [(1, format!("autoradio:x:{GROUP}:\n")), (2, String::new())] {
+    for (n, groups) in [(1, format!("autoradio-admin:x:{GROUP}:\n")), (2, String::new())] {
         let words = own_etc(&cluster.testbed.folder(&format!("etc{n}")), &groups);
         cluster.run_by(n, words);
     }
@@ -54,7 +54,7 @@ fn only_root_and_the_group_open_the_socket(cluster: &Cluster) {
     let (code, said) = as_nobody(cluster, 1, &member);
     // Healthy or not yet: answered.
     assert!([0, 8].contains(&code) && said.contains("host1"), "a member of the group: {code} {said}");
-    assert!(cluster.log(2).contains("there is no group autoradio"), "the log says so");
+    assert!(cluster.log(2).contains("there is no group autoradio-admin"), "the log says so");
 }
 
 /// All files below a folder.

@@ -1,0 +1,73 @@
+//! Which addresses a node publishes where it is not told.
+
+use std::net::IpAddr;
+
+use autoradio_machine::{Catalog, Member};
+
+/// Whether an address is of a network behind a router (RFC 1918, 6598, 4193) or of one link: the internet does not reach it.
+#[must_use]
+pub fn is_private(ip: IpAddr) -> bool {
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => ip.is_private() || ip.is_link_local() || matches!(ip.octets(), [100, 64..=127, ..]),
+        IpAddr::V6(ip) => ip.is_unique_local() || ip.is_unicast_link_local(),
+    }
+}
+
+/// The public addresses of the first source that has any; where none has, as in a LAN, those of the first that has others.
+#[must_use]
+pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAddr>)> {
+    let first = |fits: fn(&IpAddr) -> bool| {
+        let fitting = |(source, ips): &(&'a str, &[IpAddr])| (*source, ips.iter().copied().filter(fits).collect());
+        sources.iter().map(fitting).find(|(_, ips): &(_, Vec<_>)| !ips.is_empty())
+    };
+    first(|ip| !is_private(*ip)).or_else(|| first(|_| true))
+}
+
+/// Whether a member has only private addresses in a cluster that is on the internet. An IPv6 address does not show that it is:
+/// machines of a LAN have public ones.
+#[must_use]
+pub fn is_behind_nat(catalog: &Catalog, member: &Member) -> bool {
+    let is_public = |ip: &IpAddr| ip.is_ipv4() && !is_private(*ip) && !ip.is_loopback();
+    !member.public.ips.is_empty()
+        && member.public.ips.iter().all(|ip| is_private(*ip))
+        && catalog.members.values().flat_map(|other| &other.public.ips).any(is_public)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        example::Example,
+        fitness::{Unfit, fitness},
+        health::health,
+    };
+
+    fn ips(text: &str) -> Vec<IpAddr> {
+        text.split_whitespace().map(|ip| ip.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn public_goes_before_private_and_then_the_name_before_the_route() {
+        for (name, route, source, taken) in [
+            ("203.0.113.1", "203.0.113.2", "name", "203.0.113.1"),
+            ("203.0.113.1 10.0.0.1", "10.0.0.1", "name", "203.0.113.1"),
+            ("100.64.0.1", "203.0.113.2 fd00::1", "route", "203.0.113.2"),
+            ("192.168.0.1", "10.0.0.1", "name", "192.168.0.1"),
+            ("", "10.0.0.1", "route", "10.0.0.1"),
+        ] {
+            assert_eq!(choose(&[("name", &ips(name)), ("route", &ips(route))]), Some((source, ips(taken))));
+        }
+        assert_eq!(choose(&[("name", &[])]), None);
+    }
+
+    #[test]
+    fn nobody_is_sent_to_a_private_address_unless_all_are_private() {
+        let mut it = Example::nodes(2);
+        it.member(1).public.ips = ips("10.0.0.1");
+        it.member(2).public.ips = ips("10.0.0.2");
+        assert_eq!(fitness(&it.view(), 2), Ok(()));
+        it.member(1).public.ips = ips("203.0.113.1");
+        assert_eq!((fitness(&it.view(), 1), fitness(&it.view(), 2)), (Ok(()), Err(Unfit::BehindNat)));
+        assert!(health(&it.view()).problems.concat().contains("--public-ip"));
+    }
+}

@@ -1,0 +1,60 @@
+//! Which of systemd's services has a port, and what to do about it. A process that is not root cannot look into others, but the
+//! kernel tells everybody a socket's control group. Runs a program: not for the runtime's threads.
+
+use std::process::Command;
+
+use crate::socket_unit;
+
+const GUIDE: &str = "/usr/share/doc/autoradio-server/docs/operations.md";
+
+/// The service that listens at a port, with the cure.
+#[must_use]
+pub fn conflict(port: u16) -> Option<String> {
+    let listed = Command::new("ss").args(["-Hlntu", "--cgroup", &format!("sport = :{port}")]).output().ok()?;
+    let listed = String::from_utf8_lossy(&listed.stdout);
+    service(&listed).map(|name| format!("{name} has port {port} ({})", cure(name)))
+}
+
+/// Why the socket unit gave no ports.
+#[must_use]
+pub fn socket_unit_failure() -> String {
+    let mut reasons: Vec<String> = socket_unit::PORTS.into_iter().filter_map(conflict).collect();
+    if reasons.is_empty() {
+        reasons.push("systemctl status autoradio-node.socket says why, and ss -tulpn who has which port".into());
+    }
+    format!("autoradio-node.socket did not start: {}; then: systemctl restart autoradio-node", reasons.join("; "))
+}
+
+fn service(listed: &str) -> Option<&str> {
+    let groups = listed.split_whitespace().filter_map(|word| word.strip_prefix("cgroup:"));
+    groups.filter_map(|group| group.rsplit('/').next()?.strip_suffix(".service")).find(|name| *name != "autoradio-node")
+}
+
+fn cure(name: &str) -> String {
+    let stop = format!("systemctl disable --now {name}");
+    match name {
+        "systemd-resolved" => "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart it".into(),
+        "icecast2" => format!("a node runs an Icecast of its own: {stop}"),
+        "etcd" => format!(
+            "to take its members' addresses over, leave /etc/default/etcd as it is and run on each of them: {stop}; for its \
+             keys see \"Take over from etcd\" in {GUIDE}"
+        ),
+        _ => format!("{stop}, or see \"Share a machine\" in {GUIDE}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_other_services_are_named() {
+        let line = |group| format!("tcp LISTEN 0 511 0.0.0.0:80 0.0.0.0:* cgroup:{group}\n");
+        assert_eq!(service(&line("/system.slice/nginx.service")), Some("nginx"));
+        for other in
+            ["/", "/system.slice/autoradio-node.service", "/user.slice/user@0.service/a.scope", "unreachable:1"]
+        {
+            assert_eq!(service(&line(other)), None);
+        }
+    }
+}

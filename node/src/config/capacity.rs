@@ -1,0 +1,111 @@
+//! How many listeners and how much bandwidth a machine bears, where nobody says so.
+
+use autoradio_process::{
+    hardware,
+    open_files::{self, DEFAULT_MAX_CLIENTS, Places},
+};
+
+use super::args::Options;
+
+/// What the unit's `LimitNOFILE=` is made for.
+const CLIENTS_MAX: u64 = 100_000;
+/// A listener who keeps up costs a tenth of this, and one who stalls four times as much, in the kernel's send buffer.
+const LISTENER_BYTES: u64 = 128 << 10;
+/// The thinnest usual stream; with thicker ones `--bwlimit` is reached first.
+const LISTENER_KBIT_PER_S: u64 = 32;
+/// Of a device that tells no speed: what most virtual servers have.
+const ASSUMED_MBIT_PER_S: u32 = 1_000;
+
+/// What the machine has.
+#[derive(Clone, Debug, Default)]
+pub struct Capacity {
+    /// The device that listeners are served by.
+    pub(super) device: Option<String>,
+    speed_mbit_per_s: Option<u32>,
+    memory_bytes: Option<u64>,
+    files: u64,
+}
+
+/// A limit, and why it is so where no option gave it.
+pub(super) struct Limit {
+    pub(super) value: u32,
+    pub(super) note: Option<String>,
+}
+
+impl Limit {
+    fn of(option: &str, given: Option<u32>, (own, why): (u32, String)) -> Self {
+        Self { value: given.unwrap_or(own), note: given.is_none().then(|| format!("taking --{option} {own}: {why}")) }
+    }
+}
+
+impl Capacity {
+    /// Asks the system.
+    pub(super) fn look(options: &Options) -> Self {
+        let device = options.interface.clone().or_else(hardware::default_device);
+        if let Some(missing) = device.as_ref().filter(|device| hardware::sent_bytes(device).is_none()) {
+            tracing::warn!("--interface {missing}: this machine has no such device now; ip link lists them");
+        }
+        let speed_mbit_per_s = device.as_deref().and_then(hardware::speed_mbit_per_s);
+        Self { device, speed_mbit_per_s, memory_bytes: hardware::memory_bytes(), files: open_files::hard_limit() }
+    }
+
+    /// `--bwlimit`.
+    pub(super) fn bandwidth(&self, options: &Options) -> Limit {
+        let own = match (&self.device, self.speed_mbit_per_s) {
+            (Some(device), Some(speed)) => (speed, format!("the speed of {device} in Mbit/s")),
+            (Some(device), None) => (ASSUMED_MBIT_PER_S, format!("a guess, since {device} tells no speed")),
+            (None, _) => (ASSUMED_MBIT_PER_S, "a guess, since there is no default route and no --interface".into()),
+        };
+        Limit::of("bwlimit", options.bwlimit, own)
+    }
+
+    /// `--max-clients`: by what is scarcest.
+    pub(super) fn clients(&self, options: &Options) -> Limit {
+        let mbit_per_s = u64::from(self.bandwidth(options).value);
+        // Where files are very scarce the other ports give way, and `Places` says so.
+        let by_files = self.files.saturating_sub(Places::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
+        let by_memory = |bytes| (bytes / 2 / LISTENER_BYTES, format!("by half of {} MiB of memory", bytes >> 20));
+        let by_speed = format!("by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s each");
+        let bounds = [
+            Some((by_files, format!("by the limit of {} open files", self.files))),
+            self.memory_bytes.map(by_memory),
+            (mbit_per_s > 0).then_some((mbit_per_s * 1_000 / LISTENER_KBIT_PER_S, by_speed)),
+        ];
+        let (most, why) =
+            bounds.into_iter().flatten().fold((CLIENTS_MAX, "the most without being told".into()), Ord::min);
+        // Round, so that a kernel that keeps a few pages more for itself does not change it.
+        let round = if most >= 1_000 { most / 100 * 100 } else { most.max(1) };
+        Limit::of("max-clients", options.max_clients, (u32::try_from(round).unwrap_or(u32::MAX), why))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn machine(speed_mbit_per_s: Option<u32>, memory_gib: u64, files: u64) -> Capacity {
+        Capacity { device: Some("eth0".into()), speed_mbit_per_s, memory_bytes: Some(memory_gib << 30), files }
+    }
+
+    #[test]
+    fn the_scarcest_decides_and_is_named() {
+        for (machine, note) in [
+            (machine(Some(100), 8, 1 << 20), "3100: by 100 Mbit/s"),
+            (machine(None, 1, 1 << 20), "4000: by half of 1024 MiB"),
+            (machine(None, 8, 4_096), "1000: by the limit of 4096 open files"),
+            (machine(Some(40_000), 64, u64::MAX), "100000: the most"),
+        ] {
+            let said = machine.clients(&Options::default()).note.unwrap();
+            assert!(said.starts_with(&format!("taking --max-clients {note}")), "{said}");
+        }
+    }
+
+    #[test]
+    fn what_is_given_counts() {
+        let machine = machine(Some(1_000), 1, 1 << 20);
+        let with = |max_clients, bwlimit| machine.clients(&Options { max_clients, bwlimit, ..Options::default() });
+        assert_eq!((with(Some(50_000), None).value, with(Some(50_000), None).note), (50_000, None));
+        assert_eq!(with(None, Some(16)).value, 500);
+        assert_eq!(with(None, Some(0)).value, 4_000, "0 is no limit");
+    }
+}

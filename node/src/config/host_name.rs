@@ -1,0 +1,102 @@
+//! The addresses that this machine's full name (`hostname -f`) stands for.
+
+use std::{
+    fs,
+    io::{self, Write},
+    net::{IpAddr, ToSocketAddrs},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::Command,
+    sync::mpsc,
+    thread,
+    time::Duration,
+};
+
+use autoradio_policy::own_address::is_private;
+
+/// How long a name may be looked up: a name server that does not answer would take half a minute.
+const RESOLVER_LIMIT: Duration = Duration::from_secs(5);
+
+/// In the data folder: the host name, and the public addresses that it had last.
+const REMEMBERED: &str = "public-addresses";
+
+/// The addresses of a name, without loopback ones.
+pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
+    ask(name, |name| (name, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect())
+}
+
+/// The public addresses that DNS has for the machine, whatever `/etc/hosts` says: Debian puts 127.0.1.1 there, and clouds the
+/// private address. Where DNS has none, as it may seem while the machine boots, those that it had last.
+pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) -> Vec<IpAddr> {
+    let public = |ips: &[IpAddr]| ips.iter().copied().filter(|ip| !is_private(*ip)).collect::<Vec<_>>();
+    let found = if public(known).is_empty() { ask(name, in_dns) } else { known.to_vec() };
+    let before = recall(name, data_dir);
+    if found.is_empty() {
+        return before;
+    }
+    let found = public(&found);
+    if found != before
+        && let Err(error) = remember(name, &found, data_dir)
+    {
+        tracing::debug!(%error, "the host name's addresses are not remembered");
+    }
+    found
+}
+
+/// By getent(1): no call of the C library passes `/etc/hosts` by.
+fn in_dns(name: &str) -> Vec<IpAddr> {
+    let getent = |arguments: &[&str]| match Command::new("getent").args(arguments).output() {
+        Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),
+        Err(error) => {
+            tracing::debug!(%error, "getent cannot be run");
+            String::new()
+        }
+    };
+    // ADDRESS STREAM FULL-NAME. What is not in the file was asked of DNS before.
+    let entry = getent(&["--service=files", "ahosts", "--", name]);
+    let Some(full) = entry.split_whitespace().nth(2).filter(|full| full.contains('.')) else { return Vec::new() };
+    getent(&["--service=dns", "ahosts", "--", full]).split_whitespace().filter_map(|word| word.parse().ok()).collect()
+}
+
+fn ask(name: &str, resolver: fn(&str) -> Vec<IpAddr>) -> Vec<IpAddr> {
+    let (tell, told) = mpsc::channel();
+    let asked = name.to_owned();
+    // It cannot be given up; the thread ends when the resolver does.
+    thread::spawn(move || tell.send(resolver(&asked)));
+    let mut ips = told.recv_timeout(RESOLVER_LIMIT).unwrap_or_else(|_| {
+        tracing::warn!("the name server does not answer who {name} is; --public-ip spares the question");
+        Vec::new()
+    });
+    ips.retain(|ip| !ip.is_loopback() && !matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local()));
+    ips.dedup();
+    ips
+}
+
+fn recall(name: &str, data_dir: &Path) -> Vec<IpAddr> {
+    let text = fs::read_to_string(data_dir.join(REMEMBERED)).unwrap_or_default();
+    let mut lines = text.lines();
+    if lines.next() == Some(name) { lines.filter_map(|line| line.parse().ok()).collect() } else { Vec::new() }
+}
+
+fn remember(name: &str, ips: &[IpAddr], data_dir: &Path) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
+    // Root may write it, by `init`, and the service reads it.
+    file.as_file().set_permissions(fs::Permissions::from_mode(0o644))?;
+    writeln!(file, "{name}")?;
+    ips.iter().try_for_each(|ip| writeln!(file, "{ip}"))?;
+    file.persist(data_dir.join(REMEMBERED)).map(drop).map_err(io::Error::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_has_no_answer_keeps_its_public_address() {
+        let dir = tempfile::tempdir().unwrap();
+        let known = ["10.0.0.2", "203.0.113.7"].map(|ip| ip.parse().unwrap());
+        assert_eq!(public_addresses("a.invalid", &known, dir.path()), known[1..]);
+        assert_eq!(public_addresses("a.invalid", &[], dir.path()), known[1..]);
+        assert!(public_addresses("b.invalid", &[], dir.path()).is_empty());
+    }
+}

@@ -1,0 +1,100 @@
+//! Where options come from, the strongest first: flags, the environment, the files in `/etc/default`, `autoradio.toml`.
+
+use std::path::Path;
+
+use clap::Parser;
+
+use super::{
+    Config, EnvironmentFiles, Facts,
+    args::{Cli, CliCommand},
+    environment::takes_options,
+    resolve, toml_file, with_environment,
+};
+
+/// Names another file than [`FILE`].
+const OVERRIDE: &str = "AUTORADIO_CONFIG_FILE";
+const FILE: &str = "/etc/autoradio/autoradio.toml";
+
+/// The command line with all that the environment and the files add to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Layers {
+    /// As if all had been typed.
+    pub words: Vec<String>,
+    /// How many of them were.
+    typed: usize,
+    /// Lines of the files that were passed over, for who wrote them.
+    pub complaints: Vec<String>,
+}
+
+impl Layers {
+    /// This process' own, with the files as they are now.
+    ///
+    /// # Errors
+    /// What is wrong with `autoradio.toml`.
+    pub fn read() -> Result<Self, String> {
+        let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        Self::of(typed, |name| std::env::var(name).ok())
+    }
+
+    fn of(typed: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
+        let count = typed.len();
+        if !takes_options(&typed) {
+            return Ok(Self { words: typed, typed: count, complaints: Vec::new() });
+        }
+        let files = EnvironmentFiles::read(&variable);
+        // The folder that /etc/default/etcd names is etcd's own, and closed to a service that was given one.
+        let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
+        // A variable that is set to nothing says “none”, whatever these files say.
+        let words = with_environment(typed, |name| variable(name).or(files.get(name).filter(|_| !is_foreign(name))));
+        let file = toml_file::read(Path::new(variable(OVERRIDE).as_deref().unwrap_or(FILE)))?;
+        Ok(Self {
+            words: with_environment(words, |name| file.get(name).cloned()),
+            typed: count,
+            complaints: files.complaints,
+        })
+    }
+
+    /// The value of an option that was not typed.
+    #[must_use]
+    pub fn added(&self, option: &str) -> Option<&str> {
+        let flag = format!("--{option}=");
+        self.words.iter().skip(self.typed).find_map(|word| word.strip_prefix(&flag))
+    }
+}
+
+/// The configuration that `autoradio-node run` would have if it were started now. May wait for the resolver.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn read_again() -> Result<Config, String> {
+    let cli = Cli::try_parse_from(Layers::read()?.words);
+    match cli.map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?.command {
+        CliCommand::Run(options) => resolve(&options, &Facts::gather(&options)).map_err(|error| error.to_string()),
+        _ => Err("only autoradio-node run reads its files again".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_beat_the_environment_and_that_the_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let (defaults, toml) = (dir.path().join("default"), dir.path().join("toml"));
+        std::fs::write(&toml, "icecast-port = 1\nname = 'n1'\nmax-clients = 1\nbwlimit = 1").unwrap();
+        std::fs::write(&defaults, "ETCD_NAME=n2\nAUTORADIO_MAX_CLIENTS=2\nETCD_DATA_DIR=/var/lib/etcd").unwrap();
+        let variable = |name: &str| match name {
+            OVERRIDE => Some(toml.display().to_string()),
+            "AUTORADIO_ENVIRONMENT_FILES" => Some(defaults.display().to_string()),
+            "AUTORADIO_MAX_CLIENTS" | "AUTORADIO_BWLIMIT" => Some("3".into()),
+            "STATE_DIRECTORY" => Some("/var/lib/autoradio".into()),
+            _ => None,
+        };
+        let words = |line: &str| Layers::of(line.split(' ').map(String::from).collect(), variable).map(|all| all.words);
+        let all = words("x run --bwlimit=4").unwrap();
+        assert_eq!(all[2..], ["--bwlimit=4", "--name=n2", "--max-clients=3", "--icecast-port=1"]);
+        std::fs::write(&toml, "nonsense").unwrap();
+        assert!(words("x run").is_err() && words("x run --help").is_ok() && words("x version").is_ok());
+    }
+}

@@ -1,0 +1,86 @@
+//! Configuration that is written after the installation: `/etc/default/etcd` starts the cluster, and `DOMAIN=` gives it its first
+//! domain, in either order and without a restart.
+
+use std::time::Duration;
+
+use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Setting, TxnRequest};
+use autoradio_process::backoff::Backoff;
+use autoradio_watched::Watched;
+use bytes::Bytes;
+use tokio::{task::spawn_blocking, time::Instant};
+
+use super::status::waiting;
+use crate::{
+    config::Layers,
+    context::Context,
+    daemon::{Daemon, SetupError, Start, StartError},
+    notify,
+};
+
+/// Three small files. They count when they were the same twice: a script may write them line by line.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The longest wait before what failed is tried again.
+const RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// Acts on the files now, and whenever they have changed.
+pub(super) async fn follow(daemon: &Daemon) {
+    let (mut seen, mut due) = (None, None);
+    let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
+    loop {
+        let now = spawn_blocking(Layers::read).await.unwrap_or_else(|error| Err(error.to_string()));
+        if seen.as_ref() != Some(&now) {
+            if seen.is_some() {
+                tracing::info!("the configuration has changed; a member of a cluster takes it at its next start");
+                now.iter().flat_map(|layers| &layers.complaints).for_each(|complaint| tracing::warn!("{complaint}"));
+            }
+            (seen, due) = (Some(now), Some(Instant::now()));
+            backoff.reset();
+        } else if due.is_some_and(|at| at <= Instant::now()) {
+            due = act(daemon, now).await.err().map(|reason| {
+                tracing::warn!("{reason}");
+                if daemon.watch_context().value().is_err() {
+                    notify::status(&reason);
+                }
+                Instant::now() + backoff.step()
+            });
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn act(daemon: &Daemon, layers: Result<Layers, String>) -> Result<(), String> {
+    let layers = layers?;
+    if let Ok(context) = daemon.watch_context().value() {
+        return match layers.added("domain") {
+            Some(domain) => first_domain(&context, Setting::Domain.parse(domain)?).await,
+            None => Ok(()),
+        };
+    }
+    if layers.added("initial-cluster").is_some() {
+        daemon.read_config_again().await?;
+        match daemon.own(|daemon| async move { daemon.start(Start::Found).await }).await {
+            Err(SetupError::Start(StartError::NotInitialised)) => {}
+            started => return started.map(drop).map_err(|error| error.to_string()),
+        }
+    }
+    let line = waiting(&daemon.config()).await;
+    if daemon.watch_context().value().is_err() {
+        notify::status(&line);
+    }
+    Ok(())
+}
+
+/// Gives the domain to a cluster that was founded without one. One that somebody set, or took away, stays as it is.
+async fn first_domain(context: &Context, domain: String) -> Result<(), String> {
+    if context.raft.catalog().settings.get(&Setting::Domain).is_some_and(|kept| !kept.is_empty()) {
+        return Ok(());
+    }
+    let key = Setting::Domain.key();
+    let is = |target| Compare { key: key.clone(), range_end: Bytes::new(), result: CompareResult::Equal, target };
+    let put = Op::Put(PutRequest { key: key.clone(), value: domain.into(), ..PutRequest::default() });
+    let compare = vec![is(CompareTarget::Version(1)), is(CompareTarget::Value(Bytes::new()))];
+    let done = context.raft.propose(Command::Txn(TxnRequest { compare, success: vec![put], failure: vec![] })).await;
+    done.map_err(|error| format!("the cluster cannot be given its domain yet: {error}"))?;
+    let is_founded = context.raft.catalog().settings.contains_key(&Setting::Domain);
+    is_founded.then_some(()).ok_or_else(|| "the cluster cannot be given its domain yet: it is being founded".into())
+}

@@ -1,0 +1,72 @@
+//! The line of `systemctl status`, and the warning that a limit turns listeners away.
+
+use std::time::{Duration, Instant};
+
+use autoradio_policy::{
+    fitness::{Unfit, fitness},
+    status_line::status_line,
+};
+use autoradio_process::{port_service, socket_unit};
+use autoradio_watched::Watched;
+
+use crate::{
+    config::{Config, ProgramMode},
+    daemon::{Daemon, StartError},
+    notify,
+};
+
+/// As often as nodes report.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A node at its limit is full and not full by turns.
+const WARN_EVERY: Duration = Duration::from_secs(300);
+
+/// What a daemon says that is part of no cluster: which command is next, and who is in its way.
+pub(crate) async fn waiting(config: &Config) -> String {
+    let next = StartError::NotInitialised.to_string();
+    if !socket_unit::is_expected() {
+        return next;
+    }
+    let icecast = (config.icecast != ProgramMode::Off).then_some(&config.icecast_listen);
+    let groups: [Vec<u16>; 2] = [
+        config.peer_listen.iter().chain(&config.client_listen).map(|at| at.port()).collect(),
+        icecast.iter().map(|at| at.port()).collect(),
+    ];
+    let look = move || {
+        let conflicts = groups.into_iter().filter_map(|ports| ports.into_iter().find_map(port_service::conflict));
+        conflicts.chain(socket_unit::has_failed().then(port_service::socket_unit_failure)).collect::<Vec<_>>()
+    };
+    match tokio::task::spawn_blocking(look).await {
+        Ok(conflicts) if !conflicts.is_empty() => format!("{next}. Found at the start: {}", conflicts.join("; ")),
+        _ => next,
+    }
+}
+
+/// Keeps the line up to date while there is a node.
+pub(super) async fn show(daemon: &Daemon) {
+    let (presence, mut shown, mut warned) = (daemon.watch_context(), String::new(), None::<Instant>);
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let Ok(context) = presence.value() else {
+            shown.clear();
+            continue;
+        };
+        let view = context.view.now();
+        if let Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) = fitness(&view, view.me)
+            && warned.is_none_or(|at| at.elapsed() >= WARN_EVERY)
+        {
+            warned = Some(Instant::now());
+            tracing::warn!(
+                max_clients = context.config.max_clients,
+                bwlimit = context.config.bwlimit_mbit_per_s,
+                "this node gets no new listeners: {reason}. Raise it in /etc/autoradio/autoradio.toml, or add a node"
+            );
+        }
+        if notify::is_heard() {
+            let line = status_line(&view);
+            if line != shown {
+                notify::status(&line);
+                shown = line;
+            }
+        }
+    }
+}
