@@ -1,0 +1,238 @@
+# shellcheck shell=bash disable=SC2154,SC2016 # part of scripts/three-hosts; commands are expanded on the hosts
+# The package's life, part by part.
+
+readonly STATUS='systemctl show --value --property=StatusText autoradio-node'
+readonly MAIN_PID='systemctl show --value --property=MainPID autoradio-node'
+readonly LOG='journalctl --identifier=autoradio-node --output=cat'
+
+all_healthy() {
+    local n
+    for n in 1 2 3; do await "$n" "$STATUS" '^healthy · 3/3'; done
+}
+
+# hear URL: a decoder gets sound of it.
+hear() {
+    await you "ffmpeg -nostdin -probesize 4096 -rw_timeout 10000000 -i $1 -t 0.5 -af volumedetect -f null - 2>&1 | grep max_volume" \
+        'max_volume: -[12]?[0-9]\.'
+}
+
+make_sound() {
+    [[ -e $WORK/you/show.flac ]] || ffmpeg -v error -f lavfi -i sine=duration=600:sample_rate=22050 "$WORK/you/show.flac"
+    mkdir -p ~/.config/mpv
+    printf 'ao=null\nlength=0.5\nquiet\nload-scripts=no\nytdl=no\n' >~/.config/mpv/mpv.conf
+}
+
+# gather_crowd MOUNT LISTENERS SOURCE-HOST HOST…, and later dismiss_crowd: nobody may have noticed what was done between.
+gather_crowd() {
+    local password
+    as_reader 1 "radioctl create-mount $1"
+    /usr/bin/python3 scripts/hosts/crowd.py "$1" "$password" "${@:2}" &>"$WORK/you/crowd" &
+    crowd=$!
+    await you 'cat crowd' '^listening'
+}
+
+dismiss_crowd() {
+    kill "$crowd" || true
+    wait "$crowd" || fail "$(grep Error "$WORK/you/crowd")"
+    tail -n 1 "$WORK/you/crowd"
+}
+
+part_install() {
+    together 'provision package' 2 3 >"$WORK/others" &
+    local others=$!
+    follow README.md Install
+    wait "$others"
+    step "the daemon waits, without privileges"
+    run 1 "$STATUS" 'run: autoradio-node init'
+    run 1 '! ss -Hltn | grep -E ":(2379|2380|8000) "'
+    run you 'curl -sS --max-time 60 http://host1/ || true' 'reset|Empty reply'
+    run 1 'stat -c "%a %U %G" /var/lib/autoradio /run/autoradio/admin.sock' '750 autoradio autoradio.660 autoradio autoradio-admin'
+    run 1 "grep -E '^(Uid|CapBnd)' /proc/\$($MAIN_PID)/status" 'Uid:.[1-9].*CapBnd:.0{16}'
+    run 1 'systemd-analyze security --threshold=16 autoradio-node >score && tail -n 1 score'
+    run 1 'cd /usr/share && ls man/man1/radioctl-status.1.gz {bash-completion,zsh,fish}/*/*radioctl*'
+    follow README.md 'The first cluster'
+    all_healthy
+    run 2 "$LOG | grep taking" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
+    run 2 'ps -o user:20= -C icecast2' '^autoradio$'
+}
+
+part_air() {
+    make_sound
+    follow README.md 'A mount, an encoder, a listener'
+    hear http://radio.example.org/live.mp3
+    follow README.md DNS
+    await you 'dig +tcp +short @host2 host3.radio.example.org' '^192.0.2.3$'
+}
+
+part_upgrade() {
+    step "apt upgrade on all hosts at once, under 200 listeners"
+    local n next=$WORK/next
+    mkdir "$next"
+    dpkg-deb --raw-extract "$PACKAGES"/autoradio-server_*.deb "$next/tree"
+    sed -i '/^Version:/s/$/+next/' "$next/tree/DEBIAN/control"
+    dpkg-deb -Znone --build "$next/tree" "$next"
+    scripts/build-apt-repo file:/srv/autoradio "$next" "$WORK/apt"
+    rm -r "$next"
+    gather_crowd /upgrade.mp3 200 host2 host1 host2 host3
+    await 2 "$STATUS" 'origin of .*/upgrade.mp3 · 6[0-9] listeners'
+    together 'apt-get update && apt-get upgrade' 1 2 3
+    for n in 1 2 3; do
+        run "$n" "dpkg-query --show autoradio-server && readlink /proc/\$($MAIN_PID)/exe" '\+next./usr/bin/autoradio-node$'
+    done
+    all_healthy
+    dismiss_crowd
+}
+
+part_reboot() {
+    step "one host reboots"
+    reboot 2
+    all_healthy
+    step "all three reboot at once"
+    reboot 1 2 3
+    all_healthy
+    hear http://radio.example.org/live.mp3
+    step "a host loses its power"
+    gather_crowd /power.mp3 10 host2 host2 host3
+    power_off 1
+    await 2 "$STATUS" '^degraded · 2/3'
+    await you 'dig +short @host2 radio.example.org | sort | xargs' '^192.0.2.2 192.0.2.3$'
+    dismiss_crowd
+    hear http://host3/live.mp3
+    power_on 1
+    all_healthy
+    step "a daemon is killed, and one is stopped"
+    run 3 "kill -KILL \$($MAIN_PID)"
+    await 3 'systemctl show --property=NRestarts autoradio-node' '=1$'
+    all_healthy
+    if [[ -n $full ]]; then
+        run 3 "kill -STOP \$($MAIN_PID)"
+        await 3 'systemctl show --property=NRestarts autoradio-node' '=2$'
+        all_healthy
+    fi
+    run 3 'systemctl stop autoradio-node'
+    await you '! curl -sS http://host3/' 'Failed to connect'
+    run 3 '! pgrep --uid autoradio && ! autoradio-node run' 'systemctl start autoradio-node'
+    run 3 'systemctl start autoradio-node'
+    all_healthy
+}
+
+part_operate() {
+    follow docs/operations.md Look
+    follow docs/operations.md 'What all nodes share'
+    follow docs/operations.md 'Back up'
+    follow docs/tuning.md 'What a node takes by itself'
+    follow docs/tuning.md 'More than 100,000 listeners'
+    follow docs/tuning.md 'The kernel'
+    follow docs/tuning.md 'Set a limit'
+    await 1 'radioctl -o json status | grep bwlimit' ': 400'
+    follow docs/operations.md 'Take a node out'
+    all_healthy
+    follow README.md 'When nobody sends, and when several do'
+    # Its station is not there.
+    run 1 'radioctl delete-mount --yes /x.mp3'
+    if [[ -n $full ]]; then
+        follow README.md Transcoding
+        hear http://host3/low.mp3
+        run you 'ps -o uid= -C liquidsoap' '^ *[1-9]'
+        run 1 'radioctl delete-mount --yes /low.mp3'
+    fi
+}
+
+part_remove() {
+    step "removing keeps the data, purging deletes it"
+    kill -- "-$encoder"
+    run 3 'apt-get remove autoradio-server && ! pgrep --uid autoradio && ls -d /var/lib/autoradio/raft /etc/default/autoradio'
+    run 3 'apt-get install autoradio-server'
+    all_healthy
+    [[ -z $full ]] || lose_all
+    together 'apt-get purge autoradio-server' 1 2 3
+    run 3 '! pgrep --uid autoradio && ss -Hltun && find /etc /var/lib /var/log /run -maxdepth 2 -name autoradio' '^$'
+}
+
+lose_all() {
+    together 'apt-get purge autoradio-server' 2 3
+    await 1 "$STATUS" '^unavailable · 1/3'
+    follow docs/operations.md 'The majority is lost for good'
+    run 1 'radioctl list-mounts' /live.mp3
+    run 1 'apt-get purge autoradio-server'
+    together 'provision package' 1 2
+    follow docs/operations.md 'Restore a backup'
+    run 2 'radioctl list-mounts' /live.mp3
+}
+
+part_earlier() {
+    make_sound
+    step "the earlier system's procedure"
+    together 'provision package' 1 2
+    follow README.md 'A cluster by etcdctl'
+    step "host3 was configured before its installation"
+    run 3 'provision package'
+    all_healthy
+    as_reader 1 'radioctl create-mount /stream.ogg'
+    as_reader you 'while sleep 1; do ffmpeg -re -i show.flac -content_type audio/ogg icecast://source:PASSWORD@host2/stream.ogg; done'
+    await 3 'curl -fsS http://radio.example.com/stream.ogg.m3u' 'http://[^[:space:]]*/stream.ogg'
+    hear "${BASH_REMATCH[0]}"
+    await 3 'curl -fsSL http://host3/stream.ogg | head -c 4' OggS
+    follow README.md 'Securing it'
+    all_healthy
+    kill -- "-$encoder"
+    together 'apt-get purge autoradio-server && rm /etc/default/etcd' 1 2 3
+}
+
+# Each on a host of its own, side by side.
+part_neighbours() {
+    local story
+    local -A running
+    for story in beside_servers beside_etcd behind_nat; do
+        "$story" &>"$WORK/$story" &
+        running[$story]=$!
+    done
+    for story in "${!running[@]}"; do
+        wait "${running[$story]}" || fail "$(<"$WORK/$story")"
+        cat "$WORK/$story"
+    done
+}
+
+beside_servers() {
+    step "a web server, a resolver and an Icecast have the ports"
+    run 1 'apt-get update && apt-get install nginx-light systemd-resolved icecast2 && systemctl start nginx systemd-resolved icecast2'
+    await 1 'ss -Hltn sport = :8000' 8000
+    run 1 'provision package' 'icecast2 has port 8000.*systemd-resolved has port 53.*nginx has port 80'
+    run 1 '! autoradio-node init' 'systemctl disable --now nginx'
+    run 1 'systemctl disable --now nginx'
+    follow docs/operations.md 'Share a machine'
+    run 1 'autoradio-node init --domain radio.example.org'
+    await you 'dig +short @host1 radio.example.org' '^192.0.2.1$'
+}
+
+beside_etcd() {
+    step "Debian's etcd has the ports"
+    run 2 'apt-get update && apt-get install etcd-server'
+    await 2 'etcdctl put station ours'
+    run 2 'provision package' 'etcd has port 2380 .to take its members'
+    follow docs/operations.md 'Take over from etcd'
+    await 2 'etcdctl get station' ours
+    [[ -n $full ]] || return 0
+    step "a member of etcd becomes a node, under its name and address"
+    run 2 'sed s/host1/host2/g /usr/share/doc/autoradio-server/examples/etcd.default >etcd && apt-get purge autoradio-server'
+    run 2 'cp etcd /etc/default/etcd && systemctl start etcd'
+    run 2 'provision package' 'etcd has port 2380'
+    run 2 'systemctl disable --now etcd'
+    await 2 'radioctl node list' http://host2:2380
+}
+
+behind_nat() {
+    step "a host behind NAT, whose name is 127.0.1.1 to itself"
+    ip address add 10.0.0.100/24 dev switch
+    run 3 'ip address flush eth0 && ip address add 10.0.0.3/24 dev eth0 && ip route add default via 10.0.0.100'
+    run 3 'provision package'
+    run 3 'echo "max-clients = 77" >>/etc/autoradio/autoradio.toml && autoradio-node init --domain radio.example.org' \
+        'taking --public-ip 203.0.113.3.*NAT'
+    await you 'dig +short @10.0.0.3 radio.example.org' '^203.0.113.3$'
+    await 3 'radioctl -o json status | grep max_clients' 77
+    step "a mistake in the file: named, tried again with back-off, and back by itself when it is mended"
+    run 3 'echo "max-client = 1" >>/etc/autoradio/autoradio.toml && systemctl restart --no-block autoradio-node'
+    await 3 "$LOG --lines=4" 'max-client: there is no such setting.*starting again in'
+    run 3 'sed -i /^max-client/d /etc/autoradio/autoradio.toml'
+    await 3 "$STATUS" '^healthy · 1/1'
+}

@@ -1,0 +1,124 @@
+# shellcheck shell=bash disable=SC2034 # part of scripts/three-hosts
+# Steps that are printed as they are done, and commands that are taken from the documents.
+
+# Nothing is timed: these only end what hangs, also on a machine with much else to do.
+readonly COMMAND_LIMIT_S=300 AWAIT_LIMIT_S=120
+readonly DOCUMENTS=(README.md docs/operations.md docs/tuning.md)
+
+step() {
+    current_step=$*
+    printf '\n== %3d s  %s\n' "$SECONDS" "$*"
+}
+
+fail() {
+    failure=$*
+    echo "FAILED: $failure" >&2
+    exit 1
+}
+
+# show HOST COMMAND TEXT: with the text's last lines.
+show() {
+    if [[ $1 == you ]]; then echo "you\$ $2"; else echo "host$1# $2"; fi
+    [[ -z $3 ]] || tail -n 6 <<<"$3" | sed 's/^/    /'
+}
+
+# run HOST COMMAND [PATTERN]: it has to succeed, and to say that. What it said is in $said. Asked, it gets $typed, or a yes.
+run() {
+    local code end=$((SECONDS + AWAIT_LIMIT_S))
+    until said=$(on "$1" "$2" 2>&1 <<<"${typed:-y}"); do
+        code=$?
+        # Refused during an election, which a busy machine may bring about at any time.
+        [[ $2 == radioctl* ]] && ((code == 6 && SECONDS < end)) || fail "on $1, $2 ended with $code: $said"
+        sleep 1
+    done
+    [[ $said =~ ${3:-^} ]] || fail "on $1, $2 did not say /$3/: $said"
+    show "$1" "$2" "$said"
+}
+
+# await HOST COMMAND [PATTERN]: the same, again and again until it does.
+await() {
+    local end=$((SECONDS + AWAIT_LIMIT_S))
+    until said=$(on "$1" "$2" 2>&1) && [[ $said =~ ${3:-^} ]]; do
+        ((SECONDS < end)) || fail "on $1, $2 did not come to /${3:-}/: $said"
+        sleep 0.4
+    done
+    show "$1" "$2" "$said"
+}
+
+# together COMMAND N…: on all these hosts at once.
+together() {
+    local n jobs=()
+    for n in "${@:2}"; do
+        run "$n" "$1" &
+        jobs+=($!)
+    done
+    for n in "${jobs[@]}"; do wait "$n" || fail "$1"; done
+}
+
+# commands FILE [HEADING]: a section's commands with their prompts, each ended by a NUL. One goes on after a backslash, to the EOF of
+# a here-document, and to the done of a loop.
+commands() {
+    local line heading='' command='' last=''
+    while IFS= read -r line; do
+        if [[ -n $command ]]; then
+            command+=$'\n'$line
+        elif [[ $line == '##'* ]]; then
+            heading=${line#* }
+        elif [[ $line =~ ^(host[1-3]#|you\$)\  && $heading == "${2:-$heading}" ]]; then
+            command=$line
+            case $line in *'<<EOF') last=EOF ;; *'; do') last='done' ;; *) last='' ;; esac
+        fi
+        if [[ -n $command && $line != *\\ && $line == "${last:-$line}" ]]; then
+            printf '%s\0' "$command"
+            command=''
+        fi
+    done <"$1"
+}
+
+# follow FILE HEADING: does what a section says, word for word, as its reader would.
+follow() {
+    local all command host
+    mapfile -d '' all < <(commands "$1" "$2")
+    ((${#all[@]})) || fail "$1 has no commands under \"$2\""
+    step "$1: $2"
+    for command in "${all[@]}"; do
+        echo "${command%%$'\n'*}" >>"$WORK/followed"
+        host=${command%%[#$]*}
+        as_reader "${host#host}" "${command#* }"
+    done
+}
+
+# as_reader HOST COMMAND: who reads carries secrets over, answers questions, and looks again where it is not so yet.
+as_reader() {
+    local command=${2//PASSWORD/${password:-}}
+    case $command in
+    'radioctl token create'*) run "$1" "$command" 'arj1[a-z0-9]+' && token=${BASH_REMATCH[0]} ;;
+    'autoradio-node join'*) typed=$token run "$1" "$command" ;;
+    'radioctl create-mount'*)
+        run "$1" "$command"
+        [[ ! $said =~ source:([^@]+)@ ]] || password=${BASH_REMATCH[1]}
+        ;;
+    *CLUSTER-ID*)
+        [[ $said =~ --confirm\ ([0-9a-f]+) ]] || fail "no cluster was named: $said"
+        run "$1" "${command/CLUSTER-ID/${BASH_REMATCH[1]}}"
+        ;;
+    'radioctl node leave'*) run "$1" "$command" && await "$1" '! radioctl status' 'not part of a cluster' ;;
+    while*)
+        show "$1" "$2" ''
+        (cd "$WORK/you" && exec setsid bash -c "$command") &>>"$WORK/encoder" &
+        encoder=$!
+        ;;
+    'radioctl status'* | dig* | curl* | mpv* | ping*) await "$1" "$command" . ;;
+    *) run "$1" "$command" ;;
+    esac
+}
+
+list_commands_not_run() {
+    local file command
+    step "commands of the documents that this run left out"
+    for file in "${DOCUMENTS[@]}"; do
+        while IFS= read -r -d '' command; do
+            grep -qsxF -- "${command%%$'\n'*}" "$WORK/followed" || echo "$file: ${command%%$'\n'*}"
+        done < <(commands "$file")
+    done
+}
