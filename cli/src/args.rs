@@ -22,6 +22,9 @@ Settings:
   dns-ns-ttl        how long resolvers keep NS records
   dns-negative-ttl  how long resolvers keep that there is no such name
   hold              how long listeners wait for a source that went
+  acme-email        with it, certificates for HTTPS are ordered; it agrees to the CA's terms
+  acme-directory    the CA that they are ordered from
+  hsts              how long browsers are to insist on HTTPS; 0: not at all
   lb-policy         how listeners are spread over the nodes
   autopilot         whether dead voters are replaced, and their number is kept odd";
 

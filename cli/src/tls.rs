@@ -88,6 +88,8 @@ impl Files {
             None => builder.with_no_client_auth(),
             Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(unfit)?,
         };
+        // Under a name, a node may show its public certificate, which is not of the cluster's CA.
+        config.enable_sni = self.node.is_none();
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(TlsConnector::from(Arc::new(config)))
     }

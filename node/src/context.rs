@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_air::{Reporter, onair::OnAir};
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_process::lasting::Lasting;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -28,6 +28,8 @@ pub struct Context {
     pub air: autoradio_air::Context,
     /// What etcd's clients meet.
     pub etcd: autoradio_etcd::Context,
+    /// The certificate for HTTPS.
+    pub https: autoradio_https::Context,
     /// Counters and gauges.
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
@@ -46,8 +48,17 @@ impl Context {
         let lasting = Lasting::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
         let peers = raft.peers().clone();
         let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
+        let https = autoradio_https::Context {
+            raft: raft.clone(),
+            view: view.clone(),
+            files: config.https.files.clone(),
+            certificate: PublicCertificate::default(),
+            problems: autoradio_https::Problems::default(),
+        };
         let air = autoradio_air::Context {
             config: Arc::new(config.air()),
+            certificate: https.certificate.clone(),
+            https_ports: autoradio_air::HttpsPorts::default(),
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
@@ -70,6 +81,6 @@ impl Context {
             stop: stop.clone(),
             tasks: tasks.clone(),
         };
-        Self { config, raft, view, peers, air, etcd, metrics, stop, tasks, lasting }
+        Self { config, raft, view, peers, air, etcd, https, metrics, stop, tasks, lasting }
     }
 }

@@ -82,6 +82,11 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
             "It is renewed by itself: the node's log says what hinders it.",
         );
     }
+    if let Some(facts) = context.https.certificate.get().map(|certified| certified.facts) {
+        let renewal =
+            "Put new files in its place; where it is ordered by ACME, radioctl status says what hinders that.";
+        add("the certificate for HTTPS", Some((facts.not_before_s, facts.not_after_s)), renewal);
+    }
     if let Some(files) = &context.config.client_tls.files {
         let renewal = "Put a new one in its place: it is read without a restart.";
         for path in std::iter::once(&files.cert).chain(&files.trusted_ca) {

@@ -313,7 +313,16 @@ async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Res
 
 /// A sentence about those of these words that are options which a daemon has for itself: it was started without them.
 fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
-    const TAKEN: [&str; 5] = ["--domain", "--nameservers", "--lb-policy", "--hold", "--autopilot"];
+    const TAKEN: [&str; 8] = [
+        "--domain",
+        "--acme-email",
+        "--acme-directory",
+        "--hsts",
+        "--nameservers",
+        "--lb-policy",
+        "--hold",
+        "--autopilot",
+    ];
     // Of this command alone: whom it asks, and how it speaks.
     const OWN: [&str; 4] = ["--token-file", "--admin-socket", "--log-level", "--log-format"];
     let names =

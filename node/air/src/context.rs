@@ -6,11 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_process::{lasting::Lasting, open_files::Places};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
+use crate::{HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
 
 /// Whether and how to run a program that is not ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// Where sources and listeners come to.
     pub http_listen: Vec<SocketAddr>,
+    /// Where they come to by TLS.
+    pub https_listen: Vec<SocketAddr>,
     /// The local Icecast.
     pub icecast: ProgramMode,
     /// Its address and port.
@@ -56,6 +58,10 @@ pub struct Context {
     pub raft: RaftHandle,
     /// The cluster as this node sees it now.
     pub view: ViewHandle,
+    /// What is shown to who comes by TLS.
+    pub certificate: PublicCertificate,
+    /// Whether the ports for that are open.
+    pub https_ports: HttpsPorts,
     /// Connections to the other nodes.
     pub peers: Peers,
     /// The mount logs of this node.

@@ -13,6 +13,7 @@ mod fallback;
 mod front;
 pub mod handover;
 mod hooks;
+mod https_ports;
 mod icecast;
 mod icecast_state;
 mod metrics;
@@ -30,6 +31,7 @@ mod transcoders;
 
 pub use context::{Config, Context, ProgramMode};
 pub use fabric::Fabric;
+pub use https_ports::HttpsPorts;
 pub use icecast::{IcecastError, icecast_version};
 pub use icecast_state::{SharedState, State};
 pub use metrics::Metrics;

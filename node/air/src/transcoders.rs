@@ -149,6 +149,7 @@ mod tests {
         let config = Config {
             name: "host1".into(),
             data_dir: PathBuf::new(),
+            https_listen: Vec::new(),
             http_listen: vec![([192, 0, 2, 1], 80).into()],
             icecast: ProgramMode::Off,
             icecast_listen: ([127, 0, 0, 1], 8000).into(),

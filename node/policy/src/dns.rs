@@ -10,6 +10,8 @@ use crate::{ClusterView, dice::Dice, fitness::usable, host::node_host, settings:
 pub const MAX_ADDRESSES: usize = 8;
 /// Members that are name servers if none are configured.
 pub const DEFAULT_NAMESERVERS: usize = 3;
+/// The next order has other challenges, and may come in seconds.
+const CHALLENGE_TTL_S: u32 = 1;
 
 /// A question, class and type as numbers on the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -207,9 +209,13 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
 /// Records of a name below the apex; `None` where there is no such name.
 fn node(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
     let (domain, below) = (&view.settings.domain, format!(".{name}"));
-    // Certificates by DNS come later; the name is there, without records.
+    // It is there between two orders too, without records.
     let mut exists = name.strip_suffix(domain.as_str()) == Some("_acme-challenge.");
-    let mut records = Vec::new();
+    let challenges =
+        view.catalog.acme_challenge.as_deref().filter(|_| exists && kind == qtype::TXT).unwrap_or_default();
+    let challenge =
+        |text: &str| Record { name: name.to_owned(), ttl_s: CHALLENGE_TTL_S, data: RecordData::Txt(text.into()) };
+    let mut records: Vec<_> = challenges.lines().take(MAX_ADDRESSES).map(challenge).collect();
     for member in view.catalog.members.values() {
         let Some(host) = node_host(member, domain) else { continue };
         // A name on the way to another exists, but has no records (RFC 8020, RFC 4592 §2.2.2).

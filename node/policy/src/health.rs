@@ -148,6 +148,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     if !heard.load.complaint.is_empty() {
         problems.push(format!("{who}: {}.", heard.load.complaint));
     }
+    problems.extend(heard.load.https.problems.iter().map(|problem| format!("{who}: {problem}.")));
     if let Some(off) = clocks::complaint(view, id) {
         problems.push(format!("{who}'s clock is {off}. Set it, and let it be kept right: timedatectl set-ntp true."));
     }

@@ -21,6 +21,7 @@ pub mod forwarded;
 pub mod head;
 pub mod health;
 pub mod host;
+pub mod https;
 pub mod icecast_xml;
 pub mod label;
 pub mod lag;

@@ -24,6 +24,12 @@ pub struct ClusterSettings {
     pub lb_policy: LbPolicy,
     /// Whether dead voters are replaced, and their number is kept odd.
     pub autopilot: bool,
+    /// Whom the CA may write to; empty where no certificates are ordered.
+    pub acme_email: String,
+    /// The URL of the CA's directory.
+    pub acme_directory: String,
+    /// How long browsers are to insist on HTTPS, in seconds; 0 where they are not told to.
+    pub hsts_s: u32,
 }
 
 impl Default for ClusterSettings {
@@ -49,6 +55,9 @@ impl ClusterSettings {
             // A newer version may know more words: its cluster is balanced all the same.
             lb_policy: text(Setting::LbPolicy).parse().unwrap_or_default(),
             autopilot: text(Setting::Autopilot) != "false",
+            acme_email: text(Setting::AcmeEmail).to_owned(),
+            acme_directory: text(Setting::AcmeDirectory).to_owned(),
+            hsts_s: seconds(Setting::Hsts),
         }
     }
 
@@ -63,7 +72,9 @@ impl ClusterSettings {
 #[must_use]
 pub const fn default_of(setting: Setting) -> &'static str {
     match setting {
-        Setting::Domain | Setting::Nameservers => "",
+        Setting::Domain | Setting::Nameservers | Setting::AcmeEmail => "",
+        Setting::AcmeDirectory => "https://acme-v02.api.letsencrypt.org/directory",
+        Setting::Hsts => "0s",
         Setting::DnsTtl | Setting::DnsNegativeTtl => "10s",
         Setting::DnsNsTtl => "1h",
         Setting::Hold => "30s",

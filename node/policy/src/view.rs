@@ -6,6 +6,7 @@ use autoradio_machine::{Catalog, MountName, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    https::HttpsLoad,
     reach::{Told, Unreached},
     settings::ClusterSettings,
     transcode::TranscoderLoad,
@@ -88,6 +89,8 @@ pub struct Load {
     pub icecast: String,
     /// Whether it answers DNS: `serving`, `off`, or why it does not; empty: an earlier version, which does not tell.
     pub dns: String,
+    /// Whether it serves HTTPS.
+    pub https: HttpsLoad,
     /// Whether the node is ready for listeners (fronts bound, caught up, not stopping).
     pub ready: bool,
     /// Whether it takes no changes for want of room on its disk.

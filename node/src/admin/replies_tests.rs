@@ -40,6 +40,7 @@ fn view() -> (ClusterView, MountName, Mount) {
         created: SharedMap::unit(name.clone(), 5),
         transcoders: Default::default(),
         settings: Arc::default(),
+        acme_challenge: None,
     };
     let loads = [heard(1, 0, 2), heard(2, 100, 3), heard(3, 60_000, 50)].into();
     let voters = vec![1, 2, 3];

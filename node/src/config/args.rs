@@ -95,8 +95,23 @@ pub struct Options {
     /// ADDR:PORT for sources and listeners; may be repeated [default: port 80 on all addresses].
     #[arg(long, value_delimiter = ',')]
     pub http_listen: Vec<String>,
-    /// ADDR:PORT for TLS.
-    #[arg(long, value_delimiter = ',', hide = true)]
+    /// Address for mail: with it, certificates for HTTPS are ordered, and the CA's terms are agreed to. Kept by the cluster.
+    #[arg(long)]
+    pub acme_email: Option<String>,
+    /// URL of the CA's directory. Kept by the cluster [default: Let's Encrypt].
+    #[arg(long)]
+    pub acme_directory: Option<String>,
+    /// How long browsers are to insist on HTTPS, as 180d. Kept by the cluster [default: not at all].
+    #[arg(long)]
+    pub hsts: Option<String>,
+    /// A certificate of your own for HTTPS, with its chain (PEM); read again when it changes.
+    #[arg(long)]
+    pub https_cert_file: Option<PathBuf>,
+    /// The key of --https-cert-file (PEM).
+    #[arg(long)]
+    pub https_key_file: Option<PathBuf>,
+    /// ADDR:PORT for HTTPS, or none; may be repeated [default: port 443 where HTTP is, once there is a certificate].
+    #[arg(long, value_delimiter = ',')]
     pub https_listen: Vec<String>,
     /// ADDR:PORT for DNS, or none; may be repeated [default: port 53 on the public addresses].
     #[arg(long, value_delimiter = ',')]

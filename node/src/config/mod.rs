@@ -7,6 +7,7 @@ mod environment;
 mod facts;
 mod files;
 mod host_name;
+mod https;
 mod keeping;
 mod layers;
 mod listed;
@@ -22,6 +23,7 @@ pub use client_tls::ClientTls;
 pub use environment::with_environment;
 pub use facts::Facts;
 pub use files::EnvironmentFiles;
+pub use https::Https;
 pub use keeping::Keeping;
 pub use layers::{Layers, read_again};
 pub use reporting::{Addresses, Reporting, Statsd};
@@ -83,6 +85,8 @@ pub struct Config {
     pub auth_token_ttl: Duration,
     /// HTTP fronts (80).
     pub http_listen: Vec<SocketAddr>,
+    /// The same by TLS (443).
+    pub https: Https,
     /// DNS, UDP and TCP (53), as long as the cluster has a domain; empty for never.
     pub dns_listen: Vec<SocketAddr>,
     /// The local Icecast.
@@ -127,6 +131,7 @@ impl Config {
             name: self.name.clone(),
             data_dir: self.data_dir.clone(),
             http_listen: self.http_listen.clone(),
+            https_listen: self.https.listen.clone(),
             icecast: self.icecast.clone(),
             icecast_listen: self.icecast_listen,
             liquidsoap: self.liquidsoap.clone(),

@@ -73,6 +73,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         },
         initial_cluster_token: options.initial_cluster_token.clone(),
         auth_token_ttl: Duration::from_secs(options.auth_token_ttl.max(1).into()),
+        https: super::https::resolve(options, facts, &http_listen(options, facts)?)?,
         http_listen: http_listen(options, facts)?,
         icecast: program("icecast", &options.icecast)?,
         liquidsoap: program("liquidsoap", &options.liquidsoap)?,
@@ -103,9 +104,6 @@ fn program(option: &'static str, value: &str) -> Result<ProgramMode, ConfigError
 }
 
 fn refuse_what_is_not_there(options: &Options) -> Result<(), ConfigError> {
-    if let Some(first) = options.https_listen.first() {
-        return Err(wrong("https-listen", first, "TLS is not supported by this version; use --http-listen"));
-    }
     if !options.enable_icecast_proxy {
         let reason = "sources always connect to the node's front in this version, which feeds Icecast; leave it out";
         return Err(wrong("enable-icecast-proxy", "false", reason));
@@ -147,7 +145,7 @@ fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>)
 }
 
 /// These addresses, but systemd's for each port that it listens at: the service could not bind others.
-fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
+pub(super) fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut all = Vec::new();
     for address in wanted {
         let given: Vec<_> = facts.activated.iter().filter(|given| given.port() == address.port()).collect();
@@ -202,7 +200,7 @@ fn dns_listen(options: &Options, facts: &Facts, public_ips: &[IpAddr]) -> Result
     Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, 53)).collect())
 }
 
-fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
+pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
     let parse =
         |text: &String| text.parse().map_err(|_| wrong(option, text, "give ADDR:PORT, as 0.0.0.0:80 or [::]:80"));
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
@@ -212,6 +210,9 @@ fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, 
 fn given(options: &Options) -> Result<Settings, ConfigError> {
     let all = [
         (Setting::Domain, options.domain.clone()),
+        (Setting::AcmeEmail, options.acme_email.clone()),
+        (Setting::AcmeDirectory, options.acme_directory.clone()),
+        (Setting::Hsts, options.hsts.clone()),
         (Setting::Nameservers, Some(options.nameservers.join(","))),
         (Setting::LbPolicy, options.lb_policy.clone()),
         (Setting::Hold, options.hold.clone()),

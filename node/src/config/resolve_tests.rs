@@ -114,7 +114,7 @@ fn the_instructions_file_starts_a_cluster_of_one() {
 #[test]
 fn each_wrong_option_says_what_would_be_right() {
     let error = |argument: &str| config(&[argument]).unwrap_err();
-    insta::assert_snapshot!(error("--https-listen=0.0.0.0:443"), @r#"--https-listen "0.0.0.0:443": TLS is not supported by this version; use --http-listen"#);
+    insta::assert_snapshot!(error("--https-cert-file=a"), @"--https-cert-file: it needs its key: give --https-key-file too");
     insta::assert_snapshot!(error("--hold=soon"), @r#"--hold "soon": give a time, as 30s, 2m or 500ms"#);
     insta::assert_snapshot!(error("--icecast=icecast2"), @r#"--icecast "icecast2": give auto, off, or the program's whole path"#);
     insta::assert_snapshot!(error("--http-listen=80"), @r#"--http-listen "80": give ADDR:PORT, as 0.0.0.0:80 or [::]:80"#);

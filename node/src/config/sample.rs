@@ -18,6 +18,7 @@ pub(crate) fn config() -> Config {
         initial_cluster_state: Default::default(),
         initial_cluster_token: String::new(),
         auth_token_ttl: Duration::from_secs(300),
+        https: Default::default(),
         http_listen: Vec::new(),
         dns_listen: Vec::new(),
         icecast: Default::default(),

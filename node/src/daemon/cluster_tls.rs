@@ -105,7 +105,8 @@ impl Waiting {
     }
 
     /// Takes a certificate into use; the first one opens the port.
-    fn take(&mut self, Certified { config, ca, validity }: Certified, hosts: Vec<String>) {
+    fn take(&mut self, Certified { mut config, ca, validity }: Certified, hosts: Vec<String>) {
+        self.context.https.certificate.lend_to(&mut config);
         let live = match self.in_use.take() {
             Some(before) => {
                 before.live.replace(config);

@@ -102,7 +102,7 @@ impl Node {
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
-        let saved = succession::receive(config.http_listen.clone()).await;
+        let saved = succession::receive([&config.http_listen[..], &config.https.listen].concat()).await;
         let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
         config.detected.notes.iter().for_each(|note| tracing::info!("{note}"));

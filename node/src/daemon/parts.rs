@@ -25,6 +25,7 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
         connections: config.places.dns,
         metrics: context.metrics.dns.clone(),
     };
+    autoradio_https::start(&context.https, &context.lasting);
     autoradio_dns::start(dns, &context.lasting);
     context.lasting.finish("the keeper of each night's snapshot", context.etcd.clone(), |etcd, _| {
         backup::keep_nightly(etcd.clone())

@@ -85,6 +85,7 @@ impl Seat {
             initial_cluster_state: ClusterState::New,
             initial_cluster_token: "autoradio-demo".into(),
             auth_token_ttl: Duration::from_secs(300),
+            https: Default::default(),
             http_listen: vec![front(index)],
             dns_listen: Vec::new(),
             icecast: ProgramMode::Off,

@@ -18,6 +18,8 @@ fn complaint(ctx: &Context) -> String {
 #[must_use]
 pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
     let (metrics, air) = (&ctx.metrics, &ctx.metrics.air);
+    let mut https = ctx.https.load(ctx.air.https_ports.open());
+    https.problems.extend(ctx.air.https_ports.problem());
     Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -27,6 +29,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
         applied_index: ctx.raft.status().applied_index,
         icecast: air.icecast.get().to_string(),
+        https,
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready() && !ctx.stop.is_cancelled(),
         disk_full: ctx.raft.space().full,

@@ -38,6 +38,11 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
     let own = view.loads.get(&view.me).map(|heard| heard.load.clone()).unwrap_or_default();
     gauge("icecast_up", "Whether the local Icecast runs", u64::from(own.icecast == "running"));
     gauge("dns_up", "Whether DNS is answered on all addresses", u64::from(own.dns == DNS_SERVING));
+    gauge(
+        "https_certificate_expiry_seconds",
+        "When the certificate for HTTPS ends, since 1970; 0: none",
+        u64::try_from(own.https.not_after_s).unwrap_or(0),
+    );
     let most = view.catalog.members.get(&view.me).map_or(0, |me| me.public.max_clients);
     gauge("listeners_max", "How many listeners this node takes", most.into());
     gauge("quorum", "Whether a majority is in reach", u64::from(view.quorum));

@@ -8,7 +8,7 @@ use std::{
 
 /// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
 /// `docs/design.md`.
-const WALLS: [(&str, &[&str]); 16] = [
+const WALLS: [(&str, &[&str]); 17] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("raft-store/machine", &[]),
@@ -20,8 +20,9 @@ const WALLS: [(&str, &[&str]); 16] = [
     ("node/cluster", &["machine", "policy", "process", "proto", "store", "watched"]),
     ("node/dns", &["policy", "process", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "policy", "process", "proto", "store", "watched"]),
+    ("node/https", &["cluster", "machine", "policy", "process", "watched"]),
     ("node/air", &["cluster", "machine", "media", "policy", "process", "proto", "store", "watched"]),
-    ("node", &["air", "cluster", "dns", "etcd", "machine", "policy", "process", "proto", "store", "watched"]),
+    ("node", &["air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "watched"]),
     ("cli", &["proto"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),

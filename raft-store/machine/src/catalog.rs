@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Event, EventKind, HOOKS_KEY, Hook, KeyValue, Member, Mount, MountName, NodeId, Origin, Revision, Settings,
-    Transcoding,
+    ACME_CHALLENGE_KEY, Event, EventKind, HOOKS_KEY, Hook, KeyValue, Member, Mount, MountName, NodeId, Origin,
+    Revision, Settings, Transcoding,
     mvcc::{Mvcc, Pair},
     schema::{self, Kind},
     span::Span,
@@ -34,6 +34,8 @@ pub struct Catalog {
     pub transcoders: SharedMap<MountName, Transcoding>,
     /// What all nodes share, as far as it was decided.
     pub settings: Arc<Settings>,
+    /// What is under [`ACME_CHALLENGE_KEY`].
+    pub acme_challenge: Option<Arc<str>>,
 }
 
 /// A source lease that is held.
@@ -96,6 +98,9 @@ impl Catalog {
                         Some(transcoding) => self.transcoders.insert(name, transcoding),
                         None => self.transcoders.remove(&name),
                     };
+                }
+                Kind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
+                    self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
                 }
                 Kind::Job(None) | Kind::Setting(None) | Kind::Foreign => {}
             }

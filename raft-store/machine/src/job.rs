@@ -10,6 +10,9 @@ use crate::{
 /// Keys of these leases are this and the mount's name: `autoradio/jobs/transcode/live.mp3`.
 pub const TRANSCODERS_PREFIX: &str = "autoradio/jobs/transcode";
 
+/// The TXT records of `_acme-challenge`, one a line, while the leader orders a certificate.
+pub const ACME_CHALLENGE_KEY: &str = "autoradio/jobs/acme/challenge";
+
 /// The node whose transcoder makes a mount, as it is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcoder {

@@ -62,7 +62,9 @@ pub use file::{
 pub use history::{Foreign, Record};
 pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
-pub use job::{TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding};
+pub use job::{
+    ACME_CHALLENGE_KEY, TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding,
+};
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
 pub use level::Level;

@@ -15,6 +15,10 @@ const DOMAIN_BYTES_MAX: usize = 200;
 const NAMESERVERS_MAX: usize = 8;
 /// What a player's patience and the memory for a mount allow.
 const HOLD_MS_MAX: u64 = HOUR_MS;
+/// Two years, the most that anybody advises.
+const HSTS_MS_MAX: u64 = 730 * DAY_MS;
+/// Of an address for mail (RFC 5321), and ample for a directory's URL.
+const WORD_BYTES_MAX: usize = 254;
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -41,6 +45,12 @@ pub enum Setting {
     LbPolicy,
     /// Whether dead voters are replaced, and their number is kept odd.
     Autopilot,
+    /// Whom the CA may write to; with it, certificates are ordered.
+    AcmeEmail,
+    /// The URL of the CA's directory.
+    AcmeDirectory,
+    /// How long browsers are to insist on HTTPS.
+    Hsts,
 }
 
 /// Texts of settings, as [`Setting::parse`] gives them. One that is empty was decided to be as it is by default; one that is
@@ -49,7 +59,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// All there are, as they are shown.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 11] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -58,6 +68,9 @@ impl Setting {
         Self::Hold,
         Self::LbPolicy,
         Self::Autopilot,
+        Self::AcmeEmail,
+        Self::AcmeDirectory,
+        Self::Hsts,
     ];
 
     /// Its name: in its key, for radioctl, and as the daemon's option.
@@ -72,6 +85,9 @@ impl Setting {
             Self::Hold => "hold",
             Self::LbPolicy => "lb-policy",
             Self::Autopilot => "autopilot",
+            Self::AcmeEmail => "acme-email",
+            Self::AcmeDirectory => "acme-directory",
+            Self::Hsts => "hsts",
         }
     }
 
@@ -117,6 +133,9 @@ impl Setting {
                 text.parse().map(|policy: LbPolicy| policy.to_string()).map_err(|error| error.to_string())
             }
             Self::Autopilot => switch(text),
+            Self::AcmeEmail => email(text),
+            Self::AcmeDirectory => directory(text),
+            Self::Hsts => time(text, HSTS_MS_MAX),
         }
     }
 
@@ -144,6 +163,23 @@ fn dns_name(text: &str) -> Option<String> {
 
 fn domain(text: &str) -> Result<String, String> {
     dns_name(text).ok_or_else(|| "give a domain name, as radio.example.com".into())
+}
+
+fn is_word(text: &str) -> bool {
+    text.len() <= WORD_BYTES_MAX && text.bytes().all(|b| b.is_ascii_graphic())
+}
+
+fn email(text: &str) -> Result<String, String> {
+    // It becomes a mailto: URL of one address.
+    let fits =
+        |(user, host): (&str, &str)| !user.is_empty() && !user.contains([':', ',', '?']) && dns_name(host).is_some();
+    let fits = is_word(text) && text.split_once('@').is_some_and(fits);
+    fits.then(|| text.to_owned()).ok_or_else(|| "give one address for mail, as dj@example.org".into())
+}
+
+fn directory(text: &str) -> Result<String, String> {
+    let fits = is_word(text) && text.strip_prefix("https://").is_some_and(|rest| !rest.is_empty());
+    fits.then(|| text.to_owned()).ok_or_else(|| "give a URL, as https://ca.example.org/directory".into())
 }
 
 fn nameservers(text: &str) -> Result<String, String> {
@@ -237,6 +273,8 @@ mod tests {
             (Setting::Hold, "18446744073709551615m"),
             (Setting::LbPolicy, "fastest"),
             (Setting::Autopilot, "perhaps"),
+            (Setting::AcmeEmail, "a@b,c@d"),
+            (Setting::AcmeDirectory, "http://ca"),
         ]
         .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse(text).expect_err(text)));
         insta::assert_snapshot!(said.join("\n"), @r"
@@ -253,6 +291,8 @@ mod tests {
         hold 18446744073709551615m: give a time, as 30s, 2m or 500ms
         lb-policy fastest: `fastest` is no filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) and no policy (random, weighted, best, least)
         autopilot perhaps: give true or false
+        acme-email a@b,c@d: give one address for mail, as dj@example.org
+        acme-directory http://ca: give a URL, as https://ca.example.org/directory
         ");
     }
 

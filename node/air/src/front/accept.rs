@@ -1,13 +1,20 @@
 //! Accepting connections, within bounds.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 
-use autoradio_process::{accept_errors::Accepting, connection_limits::ConnectionLimits, open_files::Places};
+use autoradio_policy::forwarded::Client;
+use autoradio_process::{
+    accept_errors::Accepting,
+    connection_limits::{ConnectionLimits, Guest},
+    open_files::Places,
+};
+use rustls::ServerConfig;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{
     connection::{Front, serve},
+    tls,
     transport::Transport,
 };
 
@@ -30,7 +37,12 @@ pub(super) fn door(places: &Places) -> ConnectionLimits {
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 
 /// Accepts until the node stops.
-pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpListener) {
+pub(super) async fn accept(
+    front: Front,
+    door: ConnectionLimits,
+    listener: &TcpListener,
+    tls: Option<Arc<ServerConfig>>,
+) {
     let (stop, mut accepting) = (front.context().stop.clone(), Accepting::new("sources and listeners"));
     let handover = &front.context().handover;
     // A hand-over waits for this loop as for a request.
@@ -63,16 +75,36 @@ pub(super) async fn accept(front: Front, door: ConnectionLimits, listener: &TcpL
             tracing::debug!(%error, "the connection ended as it began");
             continue;
         }
-        let (front, stop) = (front.clone(), stop.clone());
-        front.context().tasks.clone().spawn(async move {
-            let _request = request;
-            tokio::select! {
-                () = serve(front, Transport::Plain(stream), from, guest.clone()) => {}
-                () = guest.must_go() => tracing::debug!(%from, "a silent connection gave way"),
-                () = stop.cancelled() => {}
-            }
-        });
+        let (own, place) = (front.clone(), guest.clone());
+        match tls.clone() {
+            Some(config) => spawn(
+                &front,
+                from,
+                guest,
+                Box::pin(tls::serve((own, door.clone(), config), (stream, from), (place, request))),
+            ),
+            None => spawn(
+                &front,
+                from,
+                guest,
+                Box::pin(async move {
+                    let _request = request;
+                    serve(own, Transport::Plain(stream), Box::new(Client::at(from)), place).await;
+                }),
+            ),
+        }
     }
+}
+
+fn spawn(front: &Front, from: SocketAddr, guest: Arc<Guest>, served: Pin<Box<dyn Future<Output = ()> + Send>>) {
+    let stop = front.context().stop.clone();
+    front.context().tasks.spawn(async move {
+        tokio::select! {
+            () = served => {}
+            () = guest.must_go() => tracing::debug!(%from, "a silent connection gave way"),
+            () = stop.cancelled() => {}
+        }
+    });
 }
 
 fn prepare(stream: &TcpStream) -> std::io::Result<()> {

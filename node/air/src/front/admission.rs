@@ -1,9 +1,7 @@
 //! Whether a listener is let in here, or sent elsewhere.
 
-use std::net::IpAddr;
-
 use autoradio_machine::{Mount, MountName};
-use autoradio_policy::{answer::Refuse, fitness::is_alive};
+use autoradio_policy::{answer::Refuse, fitness::is_alive, forwarded::Client};
 use autoradio_process::connection_limits::{NoPlace, Share};
 
 use super::{connection::Front, playlist};
@@ -20,7 +18,7 @@ pub(super) enum Admission {
 /// Decides, by the bounds and by whether the node is in service.
 pub(super) fn admission(
     front: &Front,
-    from: IpAddr,
+    client: &Client,
     settings: &Mount,
     mount: &MountName,
     passthrough: bool,
@@ -37,11 +35,11 @@ pub(super) fn admission(
         }
     }
     let drained = view.catalog.members.get(&view.me).is_some_and(|me| me.drained);
-    let place = match front.listeners().take(from) {
+    let place = match front.listeners().take(client.address.ip()) {
         Ok(place) if !drained => return Admission::In(Some(place)),
         place => place,
     };
-    let other = (!passthrough).then(|| playlist::other_node(front, mount)).flatten();
+    let other = (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure)).flatten();
     match (other, place) {
         (Some(url), _) => Admission::Elsewhere(url),
         // Drained, and nobody else is there: better here than nowhere.

@@ -82,3 +82,27 @@ fn resume_one(
     });
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::onair::OnAir;
+
+    /// The file is what version 0.1.0 saved of ffmpeg's sines in each container, with their listeners. Where this fails, an upgrade
+    /// would drop them: give the new field `#[serde(default)]`, and leave the file as it is.
+    #[test]
+    fn what_an_earlier_version_saved_can_be_read() {
+        let saved: Saved = decode(include_bytes!("carry_over/0.1.0.msgpack")).unwrap();
+        assert_eq!((saved.mounts.len(), saved.count(Role::Source), saved.count(Role::Listener)), (7, 7, 9));
+        for (mount, state) in &saved.mounts {
+            let another = OnAir::default().open(mount, &autoradio_machine::Catalog::default());
+            assert!(!another.restore(decode(state).unwrap()), "a mount that was made anew takes nothing over");
+        }
+        for Connection { role, state, .. } in &saved.connections {
+            match role {
+                Role::Source => drop(decode::<source::SavedSource>(state).unwrap()),
+                Role::Listener => drop(decode::<listener::Progress>(state).unwrap()),
+            }
+        }
+    }
+}

@@ -202,9 +202,11 @@ pub(super) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), F
 }
 
 /// Serves a connection.
-pub(super) async fn serve(front: Front, mut stream: Transport, from: SocketAddr, guest: Arc<Guest>) {
-    let mut client = Box::new(Client::at(from));
-    let proxied = is_trusted(&front.context().config.trusted_proxies, from.ip()).then_some(&mut *client);
+pub(super) async fn serve(front: Front, mut stream: Transport, mut client: Box<Client>, guest: Arc<Guest>) {
+    let from = client.address;
+    // Within TLS it is the client who speaks, not the proxy.
+    let proxied =
+        (!client.is_secure && is_trusted(&front.context().config.trusted_proxies, from.ip())).then_some(&mut *client);
     let served = match timeout(HEAD_LIMIT, read_head(&mut stream, proxied)).await {
         // Idle ones end here without a word, as do port scanners.
         Err(_) => Err(FrontError::Slow { what: "sending the head" }),
@@ -319,7 +321,7 @@ fn dispatch(
 mod tests {
     use super::*;
 
-    fn size_of<A, F>(_: impl Fn(Front, A, SocketAddr, Arc<Guest>) -> F) -> usize {
+    fn size_of<A, F>(_: impl Fn(Front, A, Box<Client>, Arc<Guest>) -> F) -> usize {
         std::mem::size_of::<F>()
     }
 

@@ -159,7 +159,7 @@ async fn begin(
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config, mount, &request.head, request.from.ip());
     let place = match is_transcoder {
         true => Admission::In(None),
-        false => admission(front, request.from.ip(), &settings, mount, passthrough || request.client.is_proxied),
+        false => admission(front, &request.client, &settings, mount, passthrough || request.client.is_proxied),
     };
     let place = match place {
         Admission::In(place) => place,

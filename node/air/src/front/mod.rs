@@ -10,6 +10,7 @@ mod carry_over;
 mod connection;
 mod date;
 mod error;
+mod http2;
 mod listener;
 mod liveness;
 mod metadata;
@@ -18,6 +19,7 @@ mod player;
 mod playlist;
 mod renew;
 mod source;
+mod tls;
 mod transport;
 
 use std::net::SocketAddr;
@@ -44,10 +46,11 @@ pub(crate) fn start(
     let front = connection::Front::new(claims.clone(), pages);
     let door = accept::door(&context.config.places);
     carry_over::resume(&front, &door, saved);
+    tls::start(&front, &door);
     for listener in listeners {
         let own = (front.clone(), door.clone(), listener);
         context.lasting.keep("the front of sources and listeners", own, |(front, door, listener), _| {
-            Box::pin(accept::accept(front.clone(), door.clone(), listener))
+            Box::pin(accept::accept(front.clone(), door.clone(), listener, None))
         });
     }
     context.lasting.keep("the sweeper of claims", context.clone(), |context, _| Box::pin(sweep(context.clone())));

@@ -45,7 +45,14 @@ pub(super) async fn serve(
     let noted = service_fn(|mut request: hyper::Request<Incoming>| async move {
         request.extensions_mut().insert(client.clone());
         request.extensions_mut().insert(head.clone());
-        let response = pages.call(request).await?;
+        let mut response = pages.call(request).await?;
+        let hsts_s = front.context().view.now().settings.hsts_s;
+        if client.is_secure
+            && hsts_s > 0
+            && let Ok(value) = format!("max-age={hsts_s}").parse()
+        {
+            response.headers_mut().insert(hyper::header::STRICT_TRANSPORT_SECURITY, value);
+        }
         let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
         visit.lock().expect("nothing panics while it holds the visit").answered(status, bytes);
         Ok::<_, Infallible>(response)

@@ -30,7 +30,7 @@ pub(super) async fn serve(
     with_body: bool,
 ) -> Result<(), FrontError> {
     let Some(settings) = front.mount(mount).await else { return request.refuse(&Refuse::UnknownMount).await };
-    let mut urls = urls(front.context(), mount);
+    let mut urls = urls(front.context(), mount, request.client.is_secure);
     // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
     if let Some(base) = request.client.base_url().filter(|_| request.client.is_proxied || urls.is_empty()) {
         urls = vec![base + &url_path(mount)];
@@ -45,18 +45,27 @@ pub(super) async fn serve(
 }
 
 /// Where the mount is best heard, in order.
-fn urls(ctx: &Context, mount: &MountName) -> Vec<String> {
+fn urls(ctx: &Context, mount: &MountName, is_secure: bool) -> Vec<String> {
     let view = ctx.view.now();
-    best_members(&view, mount).filter_map(|member| listen_url(member, &view.settings.domain, mount)).collect()
+    best_members(&view, mount).filter_map(|member| url_at(&view, member, mount, is_secure)).collect()
+}
+
+/// Who came by HTTPS is never sent to HTTP: browsers would refuse it.
+fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: bool) -> Option<String> {
+    if !is_secure {
+        return listen_url(member, &view.settings.domain, mount);
+    }
+    let base = &view.loads.get(&member.id)?.load.https.url;
+    (!base.is_empty()).then(|| format!("{base}{}", url_path(mount)))
 }
 
 /// Where a listener that cannot be served here is sent: the best other node, at the path that is never redirected again.
-pub(super) fn other_node(front: &Front, mount: &MountName) -> Option<String> {
+pub(super) fn other_node(front: &Front, mount: &MountName, is_secure: bool) -> Option<String> {
     let view = front.context().view.now();
     let foreseen = front.foreseen(&view);
-    let member = best_members(&foreseen, mount).find(|member| member.id != view.me && !member.drained)?;
+    let mut others = best_members(&foreseen, mount).filter(|member| member.id != view.me && !member.drained);
+    let (member, url) = others.find_map(|member| Some((member, url_at(&view, member, mount, is_secure)?)))?;
     front.sent_to(&view, member.id, mount);
-    let url = listen_url(member, &view.settings.domain, mount)?;
     let host_end = url.len().checked_sub(url_path(mount).len())?;
     Some(format!("{}{STREAM_PREFIX}{}", &url[..host_end], &url[host_end..]))
 }

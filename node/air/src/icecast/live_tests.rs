@@ -95,6 +95,7 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
     Config {
         name: "host2".into(),
         data_dir: dir.into(),
+        https_listen: Vec::new(),
         http_listen: Vec::new(),
         icecast: ProgramMode::Auto,
         icecast_listen,

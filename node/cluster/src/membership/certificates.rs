@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
 use autoradio_policy::host::is_called;
-use autoradio_proto::peer::{CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest};
+use autoradio_proto::peer::{
+    CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest, SealingKeyReply,
+    SealingKeyRequest,
+};
 use futures_util::future::BoxFuture;
 use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
@@ -14,7 +17,9 @@ use tonic::{Code, Status};
 use crate::{
     peer::{Client, Lane, PeerError, Peers},
     raft::RaftHandle,
-    trust::{Authority, CERTIFICATE_LIFE, Issued, KeyProof, PeerName, TrustError, Validity, check_key, sign_key},
+    trust::{
+        Authority, CERTIFICATE_LIFE, Issued, KeyProof, PeerName, SealingKey, TrustError, Validity, check_key, sign_key,
+    },
 };
 
 /// How long one node is given to answer.
@@ -215,4 +220,27 @@ pub(crate) async fn hand_over(peers: &Peers, first: Option<NodeId>) -> Result<St
     let ask = |mut client: Client| async move { client.hand_over(HandOverRequest {}).await };
     let reply = ask_in_turn(peers, first, ask).await?.into_inner();
     String::from_utf8(reply.ca_key.to_vec()).map_err(|_| NobodyDid("a key that is no text".into()))
+}
+
+/// Answers a member that asks for the key for secrets in the store.
+pub(crate) fn answer_sealing_key(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<SealingKeyReply, Status> {
+    if !is_tls || !raft.catalog().members.contains_key(&from) {
+        return Err(Status::permission_denied("the sealing key is for members, by TLS only"));
+    }
+    Ok(SealingKeyReply { key: authority(raft)?.sealing_key().0.to_vec().into() })
+}
+
+/// The key for secrets in the store; a node without the CA's key asks the others.
+///
+/// # Errors
+/// [`NobodyDid`].
+pub fn sealing_key(raft: &RaftHandle) -> BoxFuture<'_, Result<SealingKey, NobodyDid>> {
+    Box::pin(async move {
+        if let Some(authority) = raft.peers().keyring().authority() {
+            return Ok(authority.sealing_key());
+        }
+        let ask = |mut client: Client| async move { client.sealing_key(SealingKeyRequest {}).await };
+        let reply = ask_in_turn(raft.peers(), raft.status().leader, ask).await?.into_inner();
+        reply.key[..].try_into().map(SealingKey).map_err(|_| NobodyDid("a key of another length".into()))
+    })
 }

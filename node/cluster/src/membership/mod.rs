@@ -16,7 +16,7 @@ mod voters_clocks;
 
 pub use begin_tls::begin_tls;
 pub use certificate_renewal::keep_trust;
-pub use certificates::{NobodyDid, ServerCertificateError, certify_server};
+pub use certificates::{NobodyDid, ServerCertificateError, certify_server, sealing_key};
 pub use join::{Applicant, JoinError, ask_to_join, probe};
 pub use missing_voters::{label, silent_voters};
 pub use own_entry::{Entry, publish_self};

@@ -36,6 +36,7 @@ impl CatalogObserver {
             // store) wakes nobody.
             let same = old.mounts.ptr_eq(&new.mounts)
                 && old.members.ptr_eq(&new.members)
+                && old.acme_challenge == new.acme_challenge
                 && old.origins.ptr_eq(&new.origins)
                 && old.transcoders.ptr_eq(&new.transcoders)
                 && Arc::ptr_eq(&old.settings, &new.settings);

@@ -7,7 +7,8 @@ use autoradio_proto::peer::{
     AnnouncementsRequest, Call, CertifyReply, CertifyRequest, CertifyServerRequest, ExamineReply, ExamineRequest,
     HandOverReply, HandOverRequest, HeadReply, HeadRequest, KeepAliveReply, KeepAliveRequest, LeaseLeftReply,
     LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest, RaftReply,
-    RaftRequest, ReadIndexReply, ReadIndexRequest, SetTitleReply, SetTitleRequest, SubscribeRequest, peer_server::Peer,
+    RaftRequest, ReadIndexReply, ReadIndexRequest, SealingKeyReply, SealingKeyRequest, SetTitleReply, SetTitleRequest,
+    SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, Proposed, RpcKind};
 use tokio_util::sync::CancellationToken;
@@ -179,6 +180,11 @@ impl Peer for PeerService {
     async fn certify_server(&self, request: Request<CertifyServerRequest>) -> Result<Response<CertifyReply>, Status> {
         let from = self.let_in(&request)?;
         certificates::answer_server(&self.raft, from, &request.into_inner()).await.map(Response::new)
+    }
+
+    async fn sealing_key(&self, request: Request<SealingKeyRequest>) -> Result<Response<SealingKeyReply>, Status> {
+        let is_tls = Met::of(request.extensions()).is_some_and(|met| met.caller.tls.is_some());
+        certificates::answer_sealing_key(&self.raft, self.let_in(&request)?, is_tls).map(Response::new)
     }
 
     async fn hand_over(&self, request: Request<HandOverRequest>) -> Result<Response<HandOverReply>, Status> {

@@ -1,6 +1,6 @@
 //! TLS by rustls, with ring as its only provider: files in, configurations out, read again when the files change.
 //!
-//! Used by the clients' port; what is not about one port is here once.
+//! Used by the clients' port and the front; what is not about one port is here once.
 
 mod certificate;
 mod contents;
@@ -11,6 +11,7 @@ mod live;
 mod peer;
 mod pem;
 mod provider;
+mod public;
 mod server;
 
 pub use certificate::{Facts, facts};
@@ -20,4 +21,5 @@ pub use handshake::{Refused, accept};
 pub use live::{Follower, LiveServer};
 pub use peer::{PeerAddress, PeerCommonName};
 pub use provider::{install_provider, provider};
+pub use public::{Certified, PublicCertificate};
 pub use server::for_clients;

@@ -12,7 +12,7 @@ use rustls::{
 use super::{Facts, TlsError, TlsFiles, contents::Contents, facts, pem, provider};
 
 /// gRPC, or what else HTTP/1.1 carries.
-const ALPN: [&[u8]; 2] = [b"h2", b"http/1.1"];
+pub(super) const ALPN: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 /// The configuration, and what its certificate says of itself.
 pub(super) fn configuration(contents: &Contents, files: &TlsFiles) -> Result<(ServerConfig, Facts), TlsError> {

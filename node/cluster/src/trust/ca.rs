@@ -10,7 +10,7 @@ use rcgen::{
 use ring::digest::{SHA256, digest};
 use rustls_pki_types::CertificateDer;
 
-use super::{PeerName, TrustError, Validity};
+use super::{PeerName, SealingKey, TrustError, Validity};
 
 /// How long a node's certificate lasts: 90 days.
 pub const CERTIFICATE_LIFE: Duration = Duration::from_secs(90 * 24 * 3_600);
@@ -94,6 +94,12 @@ impl Authority {
     #[must_use]
     pub fn key_pem(&self) -> String {
         self.issuer.key().serialize_pem()
+    }
+
+    /// The key for secrets in the store.
+    #[must_use]
+    pub fn sealing_key(&self) -> SealingKey {
+        SealingKey::derived_from(self.issuer.key().serialized_der())
     }
 
     /// A certificate for the node whose public key this is. `now_s` is the time by most voters' clocks.

@@ -8,6 +8,7 @@ mod disks;
 mod encoders;
 mod failover;
 mod fuzz;
+mod https;
 mod icecast;
 mod membership;
 mod moved;

@@ -1,0 +1,88 @@
+//! One order: for the domain and all names below it, proved by DNS-01 in the cluster's own zone.
+
+use std::time::Duration;
+
+use autoradio_machine::ACME_CHALLENGE_KEY;
+use instant_acme::{
+    AuthorizationStatus, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
+    RetryPolicy,
+};
+
+use super::{
+    Wanted,
+    account::account,
+    nonce::{insist, is_problem},
+    propagation,
+};
+use crate::{
+    Context,
+    error::Error,
+    store::{self, ACCOUNT_KEY, Issued, Secrets},
+};
+
+/// How the CA is asked whether it is done.
+const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
+const NO_DNS: AcmeError = AcmeError::Str("it offers no dns-01 challenge");
+
+pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Issued, Error> {
+    let account = account(secrets, wanted).await?;
+    let names = [wanted.domain.clone(), format!("*.{}", wanted.domain)].map(Identifier::Dns);
+    let new = NewOrder::new(&names);
+    let order = insist!(account.new_order(&new));
+    if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist")) {
+        store::delete(&ctx.raft, ACCOUNT_KEY).await?;
+    }
+    let mut order = order?;
+    let values = insist!(challenges(&mut order))?;
+    if !values.is_empty() {
+        store::put(&ctx.raft, ACME_CHALLENGE_KEY, values.join("\n")).await?;
+        propagation::wait(&ctx.view.now(), &values).await?;
+        declare(&mut order).await?;
+    }
+    let status = insist!(order.poll_ready(&POLLING));
+    if order.state().status == OrderStatus::Invalid {
+        return Err(Error::Invalid(insist!(reason(&mut order))?));
+    }
+    status?;
+    let key_pem = insist!(order.finalize())?;
+    let chain_pem = insist!(order.poll_certificate(&POLLING))?;
+    Ok(Issued { domain: wanted.domain.clone(), directory: wanted.directory.clone(), chain_pem, key_pem })
+}
+
+/// The TXT records that the CA wants to see; none for what it remembers as proved.
+async fn challenges(order: &mut Order) -> Result<Vec<String>, AcmeError> {
+    let (mut all, mut values) = (order.authorizations(), Vec::new());
+    while let Some(mut authorization) = all.next().await.transpose()? {
+        if authorization.status == AuthorizationStatus::Pending {
+            values.push(authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?.key_authorization().dns_value());
+        }
+    }
+    Ok(values)
+}
+
+/// Tells the CA that it may look.
+async fn declare(order: &mut Order) -> Result<(), AcmeError> {
+    let mut all = order.authorizations();
+    while let Some(mut authorization) = all.next().await.transpose()? {
+        if authorization.status == AuthorizationStatus::Pending {
+            let mut challenge = authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?;
+            // The leader before may have declared it.
+            if challenge.status == ChallengeStatus::Pending {
+                insist!(challenge.set_ready())?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// What the CA says of the challenge that failed.
+async fn reason(order: &mut Order) -> Result<String, AcmeError> {
+    let mut all = order.authorizations();
+    while let Some(mut authorization) = all.next().await.transpose()? {
+        let challenges = &authorization.refresh().await?.challenges;
+        if let Some(detail) = challenges.iter().find_map(|challenge| challenge.error.as_ref()?.detail.clone()) {
+            return Ok(detail);
+        }
+    }
+    Ok("it gives no reason".into())
+}

@@ -1,0 +1,126 @@
+//! Waits until the zone's name servers give the challenge: the CA asks any of them, and only once.
+
+use std::{
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    time::Duration,
+};
+
+use autoradio_policy::{ClusterView, dns::nameservers, host::node_host};
+use futures_util::future::try_join_all;
+use hickory_proto::{
+    op::{Message, Query},
+    rr::{Name, RData, RecordType},
+};
+use tokio::{
+    net::{UdpSocket, lookup_host},
+    time::{Instant, sleep, timeout},
+};
+
+use crate::error::Error;
+
+/// Resolvers know no other.
+const PORT: u16 = 53;
+/// How long one that answers without the challenge is waited for.
+const BEHIND_LIMIT: Duration = Duration::from_secs(120);
+/// One that says nothing for so long is passed over, as the CA's resolver will: a dead node must not cost the certificate.
+const SILENCE_LIMIT: Duration = Duration::from_secs(10);
+/// For one answer.
+const ANSWER_LIMIT: Duration = Duration::from_secs(1);
+/// Between two questions.
+const ASK_EVERY: Duration = Duration::from_millis(250);
+
+/// Returns when each address of each name server gives all `values`, or is silent.
+pub(super) async fn wait(view: &ClusterView, values: &[String]) -> Result<(), Error> {
+    let name = format!("_acme-challenge.{}.", view.settings.domain);
+    let mut waits = Vec::new();
+    for host in nameservers(view) {
+        for address in addresses(view, &host).await {
+            waits.push(wait_for(format!("{host} ({})", address.ip()), address, &name, values));
+        }
+    }
+    try_join_all(waits).await.map(drop)
+}
+
+async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
+    let member =
+        view.catalog.members.values().find(|member| node_host(member, &view.settings.domain).as_deref() == Some(host));
+    if let Some(member) = member {
+        return member.public.ips.iter().map(|ip| SocketAddr::new(*ip, PORT)).collect();
+    }
+    if let Ok(Ok(found)) = timeout(SILENCE_LIMIT, lookup_host((host, PORT))).await {
+        return found.collect();
+    }
+    tracing::warn!(host, "a name server has no address; not waited for");
+    Vec::new()
+}
+
+async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[String]) -> Result<(), Error> {
+    let (began, mut heard) = (Instant::now(), Instant::now());
+    loop {
+        match timeout(ANSWER_LIMIT, ask(address, name)).await.ok().flatten() {
+            Some(given) if values.iter().all(|value| given.contains(value)) => return Ok(()),
+            Some(_) if began.elapsed() >= BEHIND_LIMIT => return Err(Error::Behind(server)),
+            Some(_) => heard = Instant::now(),
+            None if heard.elapsed() >= SILENCE_LIMIT => {
+                tracing::warn!(server, "a name server does not answer for the zone; not waited for");
+                return Ok(());
+            }
+            None => {}
+        }
+        sleep(ASK_EVERY).await;
+    }
+}
+
+/// The name's TXT records; `None` where no authoritative answer comes.
+async fn ask(server: SocketAddr, name: &str) -> Option<Vec<String>> {
+    let mut question = Message::query();
+    question.add_query(Query::query(Name::from_ascii(name).ok()?, RecordType::TXT));
+    let any: IpAddr = if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).await.ok()?;
+    socket.connect(server).await.ok()?;
+    socket.send(&question.to_vec().ok()?).await.ok()?;
+    let mut packet = [0; 512];
+    let length = socket.recv(&mut packet).await.ok()?;
+    let answer = Message::from_vec(&packet[..length]).ok()?;
+    let texts = answer.answers.iter().filter_map(|record| match &record.data {
+        RData::TXT(text) => Some(text.to_string()),
+        _ => None,
+    });
+    (answer.metadata.id == question.metadata.id && answer.metadata.authoritative).then(|| texts.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_proto::rr::{Record, rdata::TXT};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_server_that_is_behind_is_asked_until_it_has_all() {
+        let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let (name, values) = ("_acme-challenge.radio.test.", ["apex".to_owned(), "wildcard".to_owned()]);
+        let mut asked = 0;
+        let answering = async {
+            loop {
+                let mut packet = [0; 512];
+                let (length, from) = server.recv_from(&mut packet).await.unwrap();
+                let mut answer = Message::from_vec(&packet[..length]).unwrap().into_response();
+                answer.metadata.authoritative = true;
+                for text in ["old", "apex", "wildcard"].into_iter().take(asked) {
+                    answer.add_answer(Record::from_rdata(
+                        name.parse().unwrap(),
+                        1,
+                        RData::TXT(TXT::new(vec![text.into()])),
+                    ));
+                }
+                asked += 1;
+                server.send_to(&answer.to_vec().unwrap(), from).await.unwrap();
+            }
+        };
+        tokio::select! {
+            () = answering => {}
+            waited = wait_for("ns".into(), server.local_addr().unwrap(), name, &values) => waited.unwrap(),
+        }
+        assert!(asked >= 4, "{asked}");
+    }
+}

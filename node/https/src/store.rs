@@ -1,0 +1,76 @@
+//! The account and the certificate in the store: JSON, sealed with the cluster's key, in base64.
+
+use std::path::Path;
+
+use autoradio_cluster::{
+    membership,
+    raft::RaftHandle,
+    tls::Certified,
+    trust::{SealingKey, Wire},
+};
+use autoradio_machine::{Command, DeleteRequest, PutRequest, RangeRequest};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::error::Error;
+
+pub(crate) const ACCOUNT_KEY: &str = "autoradio/jobs/acme/account";
+pub(crate) const CERTIFICATE_KEY: &str = "autoradio/jobs/acme/certificate";
+
+/// What is kept under [`CERTIFICATE_KEY`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Issued {
+    pub(crate) domain: String,
+    pub(crate) directory: String,
+    pub(crate) chain_pem: String,
+    pub(crate) key_pem: String,
+}
+
+impl Issued {
+    pub(crate) fn certified(&self) -> Result<Certified, Error> {
+        let from = Path::new(CERTIFICATE_KEY);
+        Ok(Certified::from_pem((self.chain_pem.as_bytes(), from), (self.key_pem.as_bytes(), from))?)
+    }
+}
+
+/// The store, for secrets.
+pub(crate) struct Secrets<'a> {
+    raft: &'a RaftHandle,
+    key: SealingKey,
+}
+
+impl<'a> Secrets<'a> {
+    pub(crate) async fn open(raft: &'a RaftHandle) -> Result<Self, Error> {
+        if raft.peers().keyring().wire() == Wire::Plain {
+            return Err(Error::Plain);
+        }
+        Ok(Self { raft, key: membership::sealing_key(raft).await? })
+    }
+
+    /// `None` also for what another cluster sealed, as after a restore.
+    pub(crate) fn get<T: DeserializeOwned>(&self, name: &'static str) -> Option<T> {
+        serde_json::from_slice(&self.key.open(name, &STANDARD.decode(get(self.raft, name)?).ok()?)?).ok()
+    }
+
+    pub(crate) async fn put(&self, name: &'static str, value: &impl Serialize) -> Result<(), Error> {
+        put(self.raft, name, STANDARD.encode(self.key.seal(name, serde_json::to_vec(value)?)?)).await
+    }
+}
+
+pub(crate) fn get(raft: &RaftHandle, key: &'static str) -> Option<Bytes> {
+    let request = RangeRequest { key: key.into(), ..RangeRequest::default() };
+    Some(raft.read(|machine| machine.range(&request)).ok()?.kvs.into_iter().next()?.value)
+}
+
+pub(crate) async fn put(raft: &RaftHandle, key: &'static str, value: String) -> Result<(), Error> {
+    raft.propose(Command::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })).await?;
+    Ok(())
+}
+
+pub(crate) async fn delete(raft: &RaftHandle, key: &'static str) -> Result<(), Error> {
+    if get(raft, key).is_some() {
+        raft.propose(Command::Delete(DeleteRequest { key: key.into(), ..DeleteRequest::default() })).await?;
+    }
+    Ok(())
+}

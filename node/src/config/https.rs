@@ -1,0 +1,40 @@
+//! Where this node serves HTTPS, and with whose certificate.
+
+use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf};
+
+use autoradio_cluster::tls::TlsFiles;
+
+use super::{
+    ConfigError, Facts,
+    args::Options,
+    resolve::{activated, addresses, wrong},
+};
+
+const PORT: u16 = 443;
+
+/// HTTPS on this node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Https {
+    /// Where, once there is a certificate.
+    pub listen: Vec<SocketAddr>,
+    /// Its own certificate; `None` for the cluster's, by ACME.
+    pub files: Option<TlsFiles>,
+}
+
+pub(super) fn resolve(options: &Options, facts: &Facts, http: &[SocketAddr]) -> Result<Https, ConfigError> {
+    let listen = match options.https_listen.as_slice() {
+        [] => http.iter().map(|http| SocketAddr::new(http.ip(), PORT)).collect::<BTreeSet<_>>().into_iter().collect(),
+        [none] if none == "none" => Vec::new(),
+        given => addresses("https-listen", given)?,
+    };
+    let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
+    let files = match (given(&options.https_cert_file), given(&options.https_key_file)) {
+        (Some(cert), Some(key)) => Some(TlsFiles { cert, key, trusted_ca: None }),
+        (Some(_), None) => return Err(wrong("https-cert-file", "", "it needs its key: give --https-key-file too")),
+        (None, Some(_)) => {
+            return Err(wrong("https-key-file", "", "it needs its certificate: give --https-cert-file too"));
+        }
+        (None, None) => None,
+    };
+    Ok(Https { listen: activated(facts, listen), files })
+}

@@ -1,0 +1,169 @@
+//! The front by TLS, with a certificate from files.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use autoradio_cluster::tls::{TlsFiles, provider};
+use autoradio_machine::Setting;
+use autoradio_node::context::Context;
+use autoradio_policy::health::health;
+use autoradio_proto::admin::MountSettings;
+use bytes::Bytes;
+use hyper::Request;
+use rustls::{ClientConfig, RootCertStore, pki_types::CertificateDer};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::timeout,
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use super::{ask, create, source};
+use crate::support::{Cluster, LIMIT, eventually, free_addr};
+
+/// One node that serves HTTPS.
+struct Station {
+    cluster: Cluster,
+    files: TlsFiles,
+    trusted: CertificateDer<'static>,
+    _dir: tempfile::TempDir,
+}
+
+fn renew(files: &TlsFiles) -> CertificateDer<'static> {
+    let made =
+        rcgen::generate_simple_self_signed(["radio.test".into(), "*.radio.test".into()]).expect("they are names");
+    std::fs::write(&files.cert, made.cert.pem()).expect("the folder is there");
+    std::fs::write(&files.key, made.signing_key.serialize_pem()).expect("the folder is there");
+    made.cert.der().clone()
+}
+
+impl Station {
+    async fn start() -> Self {
+        let dir = tempfile::tempdir().expect("a folder");
+        let files = TlsFiles { cert: dir.path().join("cert"), key: dir.path().join("key"), trusted_ca: None };
+        let trusted = renew(&files);
+        let cluster = Cluster::start_with(1, |_, config| {
+            (config.https.listen, config.https.files) = (vec![free_addr()], Some(files.clone()));
+            config.peer_urls = vec![format!("https://{}", config.peer_listen[0])];
+            config.client_tls.listen = vec![free_addr()];
+            config.given.extend([(Setting::Domain, "radio.test".into()), (Setting::Hsts, "1d".into())]);
+        });
+        Self { cluster: cluster.await, files, trusted, _dir: dir }
+    }
+
+    fn context(&self) -> &Context {
+        self.cluster.context(0)
+    }
+
+    async fn connect_to(&self, address: SocketAddr, protocol: &str) -> TlsStream<TcpStream> {
+        let mut roots = RootCertStore::empty();
+        roots.add(self.trusted.clone()).expect("it is a certificate");
+        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+        let mut config = builder.expect("ring has them").with_root_certificates(roots).with_no_client_auth();
+        config.alpn_protocols = vec![protocol.into()];
+        let connector = TlsConnector::from(Arc::new(config));
+        eventually("the certificate is shown", async || {
+            connector.connect("radio.test".try_into().ok()?, TcpStream::connect(address).await.ok()?).await.ok()
+        })
+        .await
+    }
+
+    async fn connect(&self, protocol: &str) -> TlsStream<TcpStream> {
+        self.connect_to(self.context().config.https.listen[0], protocol).await
+    }
+
+    async fn get(&self, path: &str) -> TlsStream<TcpStream> {
+        let mut stream = self.connect("http/1.1").await;
+        stream
+            .write_all(format!("GET {path} HTTP/1.1\r\nHost: radio.test\r\n\r\n").as_bytes())
+            .await
+            .expect("it is taken");
+        stream
+    }
+}
+
+/// All that comes, up to a `close_notify`.
+async fn rest(mut stream: TlsStream<TcpStream>) -> String {
+    let mut text = String::new();
+    timeout(LIMIT, stream.read_to_string(&mut text)).await.expect("an end").expect("in order");
+    text
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_are_read_again_under_a_listener_and_broken_ones_are_told_of() {
+    let mut station = Station::start().await;
+    std::fs::write(&station.files.key, "nothing").unwrap();
+    let is_told = || health(&station.context().view.now()).problems.concat().contains("HTTPS is not in use");
+    eventually("status tells", async || is_told().then_some(())).await;
+    let mounted = create(station.context(), "/live", MountSettings::default()).await;
+    let mut sender = source(station.context(), &mounted, "/live", "").await;
+    sender.write_all(b"first;").await.unwrap();
+    let mut listener = station.get("/live").await;
+    listener.read_u8().await.unwrap();
+    station.trusted = renew(&station.files);
+    station.connect("http/1.0").await;
+    sender.write_all(b"second;").await.unwrap();
+    drop(sender);
+    assert!(rest(listener).await.ends_with("\r\n\r\nfirst;second;"));
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_comes_by_https_is_kept_there_and_nobody_else_is_sent_there() {
+    let station = Station::start().await;
+    let context = station.context();
+    create(context, "/live", MountSettings::default()).await;
+    let url = format!("https://n0.radio.test:{}/live", context.config.https.listen[0].port());
+    eventually("it is named", async || rest(station.get("/live.m3u").await).await.contains(&url).then_some(())).await;
+    assert!(rest(station.get("/").await).await.contains("strict-transport-security: max-age=86400\r\n"));
+    assert!(!ask(context, "GET /live.m3u HTTP/1.0\r\n\r\n").await.contains("https:"));
+    assert!(!ask(context, "GET / HTTP/1.0\r\n\r\n").await.contains("strict-transport-security"));
+    station.connect_to(context.config.client_tls.listen[0], "h2").await;
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_ends_them_in_order() {
+    let station = Station::start().await;
+    let context = station.context();
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
+    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    let put = Request::put("https://radio.test/live").header("authorization", mounted.login);
+    let (answer, mut sender) =
+        client.send_request(put.header("content-type", "application/x-test").body(()).unwrap(), false).unwrap();
+    let answer = answer.await.unwrap();
+    assert_eq!(answer.status(), 200);
+    sender.send_data("first;".into(), false).unwrap();
+    let mut get = async |path| {
+        client
+            .send_request(Request::get(format!("https://radio.test{path}")).body(()).unwrap(), true)
+            .unwrap()
+            .0
+            .await
+            .unwrap()
+    };
+    assert_eq!([get("/status.json").await.status(), get("/nothing").await.status()], [200, 404]);
+    let (mut body, leaving) = (get("/live").await.into_body(), get("/live").await);
+    drop(leaving);
+    eventually("who left is not counted", async || (context.metrics.air.listeners.get() == 1).then_some(())).await;
+    // More than the windows of both sides.
+    let sent: Bytes = (0..60_000).flat_map(|number| format!("{number};").into_bytes()).collect();
+    sender.send_data(sent.clone(), false).unwrap();
+    let mut heard = Vec::new();
+    while !heard.ends_with(b";59999;") {
+        let data = timeout(LIMIT, body.data()).await.unwrap().unwrap().unwrap();
+        body.flow_control().release_capacity(data.len()).unwrap();
+        heard.extend(data);
+    }
+    assert!(heard == [b"first;", &sent[..]].concat());
+    let mut other = station.get("/live").await;
+    other.read_u8().await.unwrap();
+    let handed_over = context.air.handover.collect(context.air.on_air.clone(), || context.raft.catalog());
+    let (saved, other) = tokio::join!(handed_over, rest(other));
+    assert!(other.ends_with(";59999;"));
+    assert_eq!(saved.map(|saved| (saved.sockets.len(), saved.listening.len())).unwrap(), (0, 2));
+    while let Some(data) = timeout(LIMIT, body.data()).await.unwrap() {
+        assert!(data.unwrap().is_empty());
+    }
+    station.cluster.shutdown().await;
+}
