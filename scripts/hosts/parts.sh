@@ -127,15 +127,26 @@ part_operate() {
     await 1 'radioctl -o json status | grep bwlimit' ': 400'
     follow docs/operations.md 'Take a node out'
     all_healthy
+    follow docs/operations.md 'Find what is wrong'
+    follow docs/operations.md 'Keep the mounts in a file'
+    follow docs/operations.md 'Come from Icecast'
+    follow docs/operations.md 'Events and hooks'
+    follow README.md 'Monitor it'
+    run 1 'ls /usr/share/doc/autoradio-server/docs/monitoring' json
+    [[ -z $full ]] || make_programmes
+}
+
+# ffmpeg and liquidsoap work within the service's sandbox.
+make_programmes() {
+    follow README.md Transcoding
+    hear http://host3/low.mp3
+    run you 'ps -o uid= -C liquidsoap' '^ *[1-9]'
+    run 1 'radioctl delete-mount --yes /low.mp3 && ffmpeg -v error -f lavfi -i sine=duration=10 night.flac'
     follow README.md 'When nobody sends, and when several do'
+    run 1 'radioctl create-mount /night.mp3 --fallback file:night.flac'
+    hear http://host2/night.mp3
     # Its station is not there.
     run 1 'radioctl delete-mount --yes /x.mp3'
-    if [[ -n $full ]]; then
-        follow README.md Transcoding
-        hear http://host3/low.mp3
-        run you 'ps -o uid= -C liquidsoap' '^ *[1-9]'
-        run 1 'radioctl delete-mount --yes /low.mp3'
-    fi
 }
 
 part_remove() {

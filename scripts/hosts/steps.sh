@@ -108,7 +108,9 @@ as_reader() {
         (cd "$WORK/you" && exec setsid bash -c "$command") &>>"$WORK/encoder" &
         encoder=$!
         ;;
-    'radioctl status'* | dig* | curl* | mpv* | ping*) await "$1" "$command" . ;;
+    # The zone is forwarded here, and not delegated.
+    'radioctl doctor'*) run "$1" "$command || [ \$? = 8 ]" ;;
+    'radioctl status'* | 'radioctl check'* | dig* | curl* | mpv* | ping*) await "$1" "$command" . ;;
     *) run "$1" "$command" ;;
     esac
 }
