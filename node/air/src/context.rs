@@ -39,6 +39,8 @@ pub struct Config {
     pub icecast: ProgramMode,
     /// Its address and port.
     pub icecast_listen: SocketAddr,
+    /// Whether the front serves `/PATH` itself; else it redirects to an Icecast, and this node's takes sources.
+    pub icecast_proxy: bool,
     /// liquidsoap, for transcoding mounts.
     pub liquidsoap: ProgramMode,
     /// At most so many listeners.

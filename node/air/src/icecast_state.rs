@@ -17,6 +17,8 @@ pub enum State {
     Starting,
     /// It accepts connections.
     Running,
+    /// It lives, and does not answer.
+    Mute,
     /// It ended, and is tried again.
     Restarting {
         /// When.
@@ -39,6 +41,7 @@ impl fmt::Display for State {
             Self::Off => f.write_str("off"),
             Self::Starting => f.write_str("starting"),
             Self::Running => f.write_str("running"),
+            Self::Mute => f.write_str("not answering; it is started anew if that lasts"),
             Self::Restarting { at, reason } => {
                 let wait = at.saturating_duration_since(Instant::now()) + Duration::from_millis(999);
                 write!(f, "restarting in {} s: {reason}", wait.as_secs())

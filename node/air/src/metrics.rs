@@ -56,6 +56,8 @@ pub struct Metrics {
     pub transcoder_starts_total: Counter,
     /// Times that it ended by itself, or could not be started.
     pub transcoder_failures_total: Counter,
+    /// Listeners at the local Icecast now.
+    pub icecast_listeners: Gauge,
     /// Starts of the local Icecast.
     pub icecast_starts_total: Counter,
     /// Reconnects of this node's feeds to its local Icecast.
@@ -91,6 +93,7 @@ impl Metrics {
         ] {
             registry.register(name, help, counter.clone());
         }
+        registry.register("icecast_listeners", "Listeners at the local Icecast now", self.icecast_listeners.clone());
         registry.register("listeners", "Listeners now", self.listeners.clone());
         registry.register("http_responses", "Answers of the front, by status", self.responses_total.clone());
         for (name, help, timer) in self.timers() {

@@ -11,7 +11,7 @@ use crate::{
     fallback, front,
     handover::Saved,
     hooks,
-    icecast::{self, IcecastError},
+    icecast::{self, Icecast, IcecastError},
     origin::Claims,
     relay, report, show_keeper,
     tap::LogTap,
@@ -25,7 +25,8 @@ use crate::{
 /// There is no local Icecast although one was wanted.
 pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved: Saved) -> Result<(), IcecastError> {
     let claims = Claims::new(ctx.clone(), Arc::new(Fabric::new(ctx.clone())));
-    let addresses = front::start(&claims, front, pages, saved);
+    let icecast = icecast::start(ctx)?;
+    let addresses = front::start(&claims, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
     tracing::info!(?addresses, "taking sources and listeners");
     ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(clock::keep_time(ctx, stop)));
     ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
@@ -35,7 +36,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     fallback::start(claims.clone());
     relay::start(claims.clone());
     transcode::start(claims);
-    if let Some(icecast) = icecast::start(ctx)? {
+    if let Some(icecast) = icecast {
         let own = ctx.clone();
         icecast.feed(ctx, ctx.on_air.watch_kept_up(), move |name| {
             Some(LogTap::new(&own.on_air.get(name)?, own.view.clone()))

@@ -197,8 +197,18 @@ pub const METADATA_TAKEN: &str = "Metadata update successful";
 
 /// Sends a listener to another node. 302, which is all that Icecast's relays and old players follow.
 #[must_use]
-pub fn redirect(location: &str, date: &str) -> Vec<u8> {
-    whole(302, "Found", date, &format!("Location: {}\r\n", clean(location)), "text/plain; charset=utf-8", "", true)
+pub fn redirect(location: &str, date: &str, with_body: bool) -> Vec<u8> {
+    let location = clean(location);
+    let body = format!("This stream is at {location}\n");
+    whole(302, "Found", date, &format!("Location: {location}\r\n"), "text/plain; charset=utf-8", &body, with_body)
+}
+
+/// Sends a source elsewhere, with its method (RFC 9110 §15.4.8).
+#[must_use]
+pub fn redirect_source(location: &str, date: &str) -> Vec<u8> {
+    let body = "Sources go to Icecast's port. An encoder that follows no redirect sends there, or here with /_stream before its mount.\n";
+    let location = format!("Location: {}\r\n", clean(location));
+    whole(307, "Temporary Redirect", date, &location, "text/plain; charset=utf-8", body, true)
 }
 
 /// Any small whole answer with a body, e.g. a playlist; `with_body` is false for HEAD.

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// A node's score: 0 to 10^8, the product of the filters' scores, brought to one scale.
-fn score(policy: &LbPolicy, member: &Member, load: &Load) -> u64 {
+pub(crate) fn score(policy: &LbPolicy, member: &Member, load: &Load) -> u64 {
     policy.filters.iter().fold(100_000_000, |score, filter| {
         let listeners_left = 100u64.saturating_sub(clients_percent(member, load));
         let bandwidth_left = 100u64.saturating_sub(bandwidth_percent(member, load));
@@ -125,12 +125,17 @@ pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<
 /// (IPv4 first). `None` where it has neither.
 #[must_use]
 pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<String> {
+    url_at(member, domain, member.public.http_port, mount)
+}
+
+/// As [`listen_url`], at any port.
+pub(crate) fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
     let ips = || member.public.ips.iter();
     let host = node_host(member, domain).or_else(|| {
         let ip = ips().find(|ip| ip.is_ipv4()).or_else(|| ips().next())?;
         Some(if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() })
     })?;
-    let port = match member.public.http_port {
+    let port = match port {
         0 | 80 => String::new(),
         port => format!(":{port}"),
     };

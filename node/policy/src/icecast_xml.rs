@@ -1,7 +1,7 @@
 //! icecast.xml for the Icecast that a node runs beside itself. The same input gives the same bytes, so that a changed
 //! text means a changed configuration.
 //!
-//! Icecast is fed the mounts whose logs the node has. Others that are on air it fetches from the node's own front when somebody
+//! Icecast is fed the mounts whose logs the node has. Others it fetches from the node's own front when somebody
 //! asks for them: such a mount has a relay to fall back to, which is started by its first listener and ends with its last.
 
 use std::{
@@ -16,12 +16,16 @@ use quick_xml::{
     events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
 };
 
-use crate::{balance::url_path, head::bounded_text, route::STREAM_PREFIX};
+use crate::{balance::url_path, dice::hash, head::bounded_text, route::STREAM_PREFIX};
 
+mod layout;
 mod listing;
+mod logins;
 mod relays;
 
-pub use listing::mounts_heard;
+pub use layout::Layout;
+pub use listing::listeners;
+pub use logins::{LOGIN_PATH, LOGIN_USER, Login, Verdict, with_inlets};
 pub use relays::relayed;
 
 /// Icecast's own default burst, in bytes.
@@ -30,12 +34,43 @@ pub const DEFAULT_BURST_BYTES: u64 = 65_536;
 pub const BURST_BYTES: (u64, u64) = (16 * 1024, 2 * 1024 * 1024);
 /// Icecast's own default for how far a listener may lag, in bytes.
 const QUEUE_BYTES: u64 = 512 * 1024;
+/// The most that 2.5 takes for a number of clients; of sources, or of one mount's listeners, half as many.
+const CLIENTS_MAX: u32 = 32_768;
+/// The longest that 2.5 takes for a source's silence, in seconds.
+const SOURCE_TIMEOUT_MAX_S: u32 = 600;
 /// Sources allowed beyond the number of mounts: a new feed may come before the old one's end is noticed.
 const SPARE_SOURCES: usize = 8;
 /// How long a relay whose mount was silent waits before it may be tried again, in seconds: its listeners hear 404 meanwhile.
-const RELAY_AGAIN_S: u32 = 2;
+/// In 2.4, and the least that 2.5 takes.
+const RELAY_AGAIN_S: (u32, u32) = (2, 15);
+/// What `<location>` begins with.
+const LOCATION: &str = "autoradio, configuration";
 /// The longest text that is written into an element, in bytes.
 const MAX_TEXT_BYTES: usize = 1024;
+
+/// Which words an Icecast knows: each complains of the other's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Dialect {
+    /// 2.4, and icecast-kh.
+    #[default]
+    V24,
+    /// 2.5 with its betas (2.4.99), and later.
+    V25,
+}
+
+impl Dialect {
+    /// 2.4's, or 2.5's.
+    fn pick<T>(self, (old, new): (T, T)) -> T {
+        if self == Self::V24 { old } else { new }
+    }
+
+    /// By what `icecast2 -v` says: `Icecast 2.5.0`.
+    #[must_use]
+    pub fn of(version: &str) -> Self {
+        let numbers: Vec<u32> = version.split(|c: char| !c.is_ascii_digit()).filter_map(|n| n.parse().ok()).collect();
+        if numbers[..] >= [2, 4, 99][..] { Self::V25 } else { Self::V24 }
+    }
+}
 
 /// What a node's Icecast is to be.
 #[derive(Clone, Debug)]
@@ -44,8 +79,14 @@ pub struct IcecastConfig {
     pub hostname: String,
     /// Whom to write to.
     pub admin: String,
-    /// Where it is, as text.
-    pub location: String,
+    /// Which words it knows.
+    pub dialect: Dialect,
+    /// Where mounts are in it.
+    pub layout: Layout,
+    /// The mounts that encoders may send to, where the layout has sources.
+    pub inlets: BTreeSet<MountName>,
+    /// What it tells the daemon when it asks about a source, and what the daemon reads such a source by.
+    pub login_password: String,
     /// The address to listen on; `None` for all.
     pub bind: Option<IpAddr>,
     /// The port to listen on.
@@ -85,9 +126,9 @@ pub fn icecast_xml(
     doc.event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
     doc.event(Event::Comment(BytesText::new(" Made by autoradio; changes are lost. ")));
     doc.element("icecast", &[], |doc| {
-        doc.leaf("location", &config.location);
+        doc.leaf("location", LOCATION);
         doc.leaf("admin", &config.admin);
-        limits(doc, config, mounts.len() + relays.len());
+        limits(doc, config, 2 * mounts.len() + relays.len());
         doc.element("authentication", &[], |doc| {
             doc.leaf("source-password", &config.source_password);
             doc.leaf("relay-password", &config.relay_password);
@@ -104,17 +145,18 @@ pub fn icecast_xml(
         doc.element("http-headers", &[], |doc| {
             doc.empty("header", &[("name", "Access-Control-Allow-Origin"), ("value", "*")]);
         });
-        doc.leaf("master-update-interval", &RELAY_AGAIN_S.to_string());
+        doc.leaf("master-update-interval", &config.dialect.pick(RELAY_AGAIN_S).to_string());
         for (name, settings) in mounts {
             let relay = config.front.filter(|_| relays.contains(name));
-            let fallback = relay.map(|_| format!("{STREAM_PREFIX}{name}"));
-            mount(doc, name, settings, bitrates_bits_per_s.get(name).copied(), fallback.as_deref());
-            if let (Some(front), Some(at)) = (relay, &fallback) {
-                self::relay(doc, front, at, name, settings);
+            mount(doc, config, (name, settings), bitrates_bits_per_s.get(name).copied(), relay.is_some());
+            if let Some(front) = relay {
+                self::relay(doc, config, front, name, settings);
             }
+            logins::inlet(doc, config, name);
         }
-        doc.leaf("fileserve", "0");
-        paths(doc, config);
+        // Its own pages need their styles.
+        doc.leaf("fileserve", "1");
+        paths(doc, config, mounts.keys());
         doc.element("logging", &[], |doc| {
             doc.leaf("accesslog", "access.log");
             doc.leaf("errorlog", "error.log");
@@ -122,46 +164,73 @@ pub fn icecast_xml(
             // In KiB: small, because nobody looks after this folder.
             doc.leaf("logsize", "10000");
         });
-        doc.element("security", &[], |doc| doc.leaf("chroot", "0"));
+        doc.element("security", &[], |doc| {
+            doc.leaf("chroot", "0");
+            if config.dialect == Dialect::V25 {
+                doc.element("prng-seed", &[("type", "profile")], |doc| doc.event(Event::Text(BytesText::new("linux"))));
+            }
+        });
     });
-    doc.finish()
+    let text = doc.finish();
+    text.replacen(LOCATION, &format!("{LOCATION} {:08x}", hash(&text) >> 32), 1)
+}
+
+/// Which configuration this is, or Icecast's statistics were made under: `<location>` has a checksum, so that a reload can be seen.
+#[must_use]
+pub fn mark(xml: &str) -> Option<&str> {
+    Some(xml.split_once("<location>")?.1.split_once("</location>")?.0)
 }
 
 fn limits(doc: &mut Doc, config: &IcecastConfig, sources: usize) {
     doc.element("limits", &[], |doc| {
-        doc.leaf("clients", &config.max_clients.to_string());
+        doc.leaf("clients", &config.max_clients.min(CLIENTS_MAX).to_string());
         doc.leaf("sources", &sources.saturating_add(SPARE_SOURCES).to_string());
         doc.leaf("queue-size", &QUEUE_BYTES.to_string());
         doc.leaf("client-timeout", "30");
         doc.leaf("header-timeout", "15");
-        doc.leaf("source-timeout", &config.source_timeout_s.to_string());
+        let longest_s = config.dialect.pick((u32::MAX, SOURCE_TIMEOUT_MAX_S));
+        doc.leaf("source-timeout", &config.source_timeout_s.min(longest_s).to_string());
         doc.leaf("burst-size", &DEFAULT_BURST_BYTES.to_string());
     });
 }
 
-fn paths(doc: &mut Doc, config: &IcecastConfig) {
+fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item = &'a MountName>) {
     doc.element("paths", &[], |doc| {
         doc.leaf("basedir", &config.base_dir);
         doc.leaf("logdir", &config.log_dir);
         doc.leaf("webroot", &config.web_root);
         doc.leaf("adminroot", &config.admin_root);
-        doc.empty("alias", &[("source", "/"), ("destination", "/status.xsl")]);
+        let mut alias = |from: &str, to: &str| doc.empty("alias", &[("source", from), ("destination", to)]);
+        alias("/", "/status.xsl");
+        for name in mounts.filter(|_| config.layout == Layout::WithSources) {
+            alias(name.as_str(), &config.layout.fed(name));
+            alias(&Layout::inlet(name, &config.login_password), name.as_str());
+        }
     });
 }
 
 /// One mount, with every value written out: Icecast 2.4 keeps old values of a running source where a reload says
 /// nothing of them.
-fn mount(doc: &mut Doc, name: &MountName, mount: &Mount, bitrate_bits_per_s: Option<u64>, fallback: Option<&str>) {
+fn mount(
+    doc: &mut Doc,
+    config: &IcecastConfig,
+    (name, mount): (&MountName, &Mount),
+    bitrate_bits_per_s: Option<u64>,
+    has_relay: bool,
+) {
     let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
     doc.element("mount", &[("type", "normal")], |doc| {
-        doc.leaf("mount-name", name.as_str());
-        doc.leaf("max-listeners", &max_listeners(mount));
+        doc.leaf("mount-name", &config.layout.fed(name));
+        // Else titles leave in Latin-1, with `&#8211;` for what that lacks.
+        doc.leaf("charset", "UTF-8");
+        logins::of_feed(doc, config, name);
+        doc.leaf("max-listeners", &max_listeners(config, mount));
         doc.leaf("burst-size", &burst.to_string());
         doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
-        if let Some(fallback) = fallback {
-            doc.leaf("fallback-mount", fallback);
+        if has_relay {
+            doc.leaf("fallback-mount", &config.layout.relayed(name));
             // Whom the relay has, it keeps: a change would be heard.
-            doc.leaf("fallback-override", "0");
+            doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
         }
         doc.leaf("public", if mount.public { "1" } else { "0" });
         let texts = [
@@ -178,27 +247,34 @@ fn mount(doc: &mut Doc, name: &MountName, mount: &Mount, bitrate_bits_per_s: Opt
     });
 }
 
-/// -1 is Icecast's "no bound".
-fn max_listeners(mount: &Mount) -> String {
-    mount.max_listeners.map_or_else(|| "-1".to_owned(), |n| n.to_string())
+/// Never -1, 2.4's word for no bound: 2.5 logs that as an error.
+fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
+    mount.max_listeners.unwrap_or(config.max_clients).min(CLIENTS_MAX / 2).to_string()
 }
 
 /// The relay that a mount falls back to, in a place where no mount can be.
-fn relay(doc: &mut Doc, front: SocketAddr, at: &str, name: &MountName, mount: &Mount) {
+fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountName, mount: &Mount) {
+    let at = &config.layout.relayed(name);
     doc.element("mount", &[("type", "normal")], |doc| {
         doc.leaf("mount-name", at);
-        doc.leaf("max-listeners", &max_listeners(mount));
+        doc.leaf("max-listeners", &max_listeners(config, mount));
         doc.leaf("hidden", "1");
         doc.leaf("public", "0");
         doc.leaf("charset", "UTF-8");
     });
-    doc.element("relay", &[], |doc| {
+    let upstream = |doc: &mut Doc| {
         doc.leaf("server", &front.ip().to_string());
         doc.leaf("port", &front.port().to_string());
         doc.leaf("mount", &format!("{STREAM_PREFIX}{}", url_path(name)));
+        doc.leaf("relay-shoutcast-metadata", "1");
+    };
+    doc.element("relay", &[], |doc| {
         doc.leaf("local-mount", at);
         doc.leaf("on-demand", "1");
-        doc.leaf("relay-shoutcast-metadata", "1");
+        match config.dialect {
+            Dialect::V24 => upstream(doc),
+            Dialect::V25 => doc.element("upstream", &[("type", "default")], upstream),
+        }
     });
 }
 
@@ -213,6 +289,11 @@ fn burst_bytes(burst_ms: Option<u32>, bitrate_bits_per_s: Option<u64>) -> u64 {
         }
         _ => DEFAULT_BURST_BYTES,
     }
+}
+
+/// Without what XML 1.0 does not allow, not even escaped.
+fn clean(text: &str) -> String {
+    bounded_text(text, MAX_TEXT_BYTES).replace(['\u{fffe}', '\u{ffff}'], "")
 }
 
 /// An XML document in memory.
@@ -230,14 +311,14 @@ impl Doc {
     }
 
     fn empty(&mut self, name: &str, attributes: &[(&str, &str)]) {
-        self.event(Event::Empty(BytesStart::new(name).with_attributes(attributes.iter().copied())));
+        let mut element = BytesStart::new(name);
+        attributes.iter().for_each(|(name, text)| element.push_attribute((*name, clean(text).as_str())));
+        self.event(Event::Empty(element));
     }
 
     fn leaf(&mut self, name: &str, text: &str) {
         self.event(Event::Start(BytesStart::new(name)));
-        // Control characters are not allowed in XML 1.0, not even escaped.
-        let clean: String = bounded_text(text, MAX_TEXT_BYTES).replace(['\u{fffe}', '\u{ffff}'], "");
-        self.event(Event::Text(BytesText::new(&clean)));
+        self.event(Event::Text(BytesText::new(&clean(text))));
         self.event(Event::End(BytesEnd::new(name)));
     }
 

@@ -33,6 +33,7 @@ pub mod own_address;
 pub mod panel;
 pub mod proxy_protocol;
 pub mod reach;
+pub mod redirect;
 pub mod relay;
 pub mod route;
 #[cfg(feature = "sample")]

@@ -87,6 +87,8 @@ pub enum Route {
     Options,
     /// libshout's `GET /admin/!POKE`: wants a 400 to see who we are.
     Poke,
+    /// The local Icecast asks whether a source may send.
+    IcecastLogin,
     /// Everything else: hyper's.
     Http,
     /// Refuse.
@@ -111,6 +113,7 @@ pub fn route(head: &RequestHead) -> Route {
     match method {
         "PUT" | "SOURCE" => source(&head.path),
         "GET" | "HEAD" => get(head, method == "HEAD"),
+        "POST" if head.path == crate::icecast_xml::LOGIN_PATH => Route::IcecastLogin,
         _ if is_own(&head.path) => Route::Http,
         _ => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
     }

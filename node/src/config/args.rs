@@ -196,7 +196,7 @@ pub struct Options {
     /// as --domain.
     #[arg(long)]
     pub hold: Option<String>,
-    /// Whether sources are taken in by the front and fed to Icecast.
+    /// false: listeners and sources of /PATH are redirected to an Icecast's port; /_stream/PATH is served all the same.
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub enable_icecast_proxy: bool,
     /// What is kept.

@@ -93,6 +93,8 @@ pub struct Config {
     pub icecast: ProgramMode,
     /// Its address and port (8000).
     pub icecast_listen: SocketAddr,
+    /// Whether the front serves `/PATH` itself; else it redirects to an Icecast.
+    pub icecast_proxy: bool,
     /// liquidsoap, for transcoding mounts.
     pub liquidsoap: ProgramMode,
     /// radioctl's socket; `None` for none.
@@ -133,6 +135,7 @@ impl Config {
             http_listen: self.http_listen.clone(),
             https_listen: self.https.listen.clone(),
             icecast: self.icecast.clone(),
+            icecast_proxy: self.icecast_proxy,
             icecast_listen: self.icecast_listen,
             liquidsoap: self.liquidsoap.clone(),
             max_clients: self.max_clients,

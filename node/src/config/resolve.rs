@@ -77,6 +77,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         http_listen: http_listen(options, facts)?,
         icecast: program("icecast", &options.icecast)?,
         liquidsoap: program("liquidsoap", &options.liquidsoap)?,
+        icecast_proxy: options.enable_icecast_proxy,
         icecast_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), options.icecast_port),
         admin_socket: (options.admin_socket != Path::new("none")).then(|| options.admin_socket.clone()),
         public_ips,
@@ -104,8 +105,8 @@ fn program(option: &'static str, value: &str) -> Result<ProgramMode, ConfigError
 }
 
 fn refuse_what_is_not_there(options: &Options) -> Result<(), ConfigError> {
-    if !options.enable_icecast_proxy {
-        let reason = "sources always connect to the node's front in this version, which feeds Icecast; leave it out";
+    if !options.enable_icecast_proxy && options.icecast == "off" {
+        let reason = "it sends everybody to Icecast, which --icecast turns off; leave it out";
         return Err(wrong("enable-icecast-proxy", "false", reason));
     }
     Ok(())

@@ -90,6 +90,7 @@ impl Seat {
             dns_listen: Vec::new(),
             icecast: ProgramMode::Off,
             liquidsoap: ProgramMode::Off,
+            icecast_proxy: true,
             icecast_listen: address(index, 3),
             admin_socket: None,
             public_ips: vec![[127, 0, 0, 1].into()],

@@ -24,7 +24,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
-        listeners: u32::try_from(air.listeners.get()).unwrap_or(0),
+        listeners: u32::try_from(air.listeners.get() + air.icecast_listeners.get()).unwrap_or(0),
         // Listeners may be served by another device than the one that is measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
         applied_index: ctx.raft.status().applied_index,
@@ -37,7 +37,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         clock_ms: trust::now_ms(),
         unreached: ctx.peers.doors().unreached(),
         mount_problems: air.problems.all(),
-        icecast_takes_sources: false,
+        icecast_takes_sources: !ctx.config.icecast_proxy,
         refused: ctx.air.on_air.shows().refused(),
         transcoder: ctx.air.transcoders.load(),
         mounts,

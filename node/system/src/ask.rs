@@ -4,10 +4,7 @@ use std::{path::PathBuf, process::Output};
 
 use serde_json::Value;
 
-use crate::{
-    cluster::Cluster,
-    testbed::{Host, program},
-};
+use crate::{cluster::Cluster, testbed::Host};
 
 /// What `create-mount` printed.
 #[derive(Clone, Debug)]
@@ -30,7 +27,7 @@ impl Cluster {
     /// Runs radioctl on node `n`; exit code, standard output, standard error.
     #[must_use]
     pub fn radioctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
-        let (binary, socket) = (program("radioctl"), self.socket(n).display().to_string());
+        let (binary, socket) = (self.program(n, "radioctl"), self.socket(n).display().to_string());
         let line = [&[binary.to_str().expect("a plain path"), "--socket", socket.as_str()], arguments].concat();
         self.exec(n, &line)
     }

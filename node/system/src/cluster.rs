@@ -19,6 +19,7 @@ pub struct Cluster {
     clocks: BTreeMap<usize, Clock>,
     options: Vec<String>,
     before: Vec<Vec<String>>,
+    versions: BTreeMap<usize, PathBuf>,
     /// The hosts.
     pub testbed: Testbed,
 }
@@ -49,6 +50,7 @@ impl Cluster {
             clocks: BTreeMap::new(),
             options: options.iter().map(|&o| o.to_owned()).collect(),
             before: vec![Vec::new(); hosts],
+            versions: BTreeMap::new(),
             testbed: Testbed::up(hosts),
         }
     }
@@ -56,6 +58,16 @@ impl Cluster {
     /// Puts words before whatever is run for node `n` on its host: a program that runs it, or `env` with variables.
     pub fn run_by(&mut self, n: usize, words: Vec<String>) {
         self.before[n - 1] = words;
+    }
+
+    /// Has host `n` run the programs of this folder from now on; `None`: this version's.
+    pub fn install(&mut self, n: usize, folder: Option<PathBuf>) {
+        self.versions.remove(&n);
+        self.versions.extend(folder.map(|folder| (n, folder)));
+    }
+
+    pub(crate) fn program(&self, n: usize, name: &str) -> PathBuf {
+        self.versions.get(&n).map_or_else(|| program(name), |folder| folder.join(name))
     }
 
     /// Gives node `n`, which does not run yet, a disk that can be frozen.
@@ -124,7 +136,7 @@ impl Cluster {
 
     fn line(&self, n: usize, verb: &[&str]) -> Vec<String> {
         let ip = Host::Node(n).ip();
-        let binary = program("autoradio-node");
+        let binary = self.program(n, "autoradio-node");
         let (data, socket) = (self.data_dir(n).display().to_string(), self.socket(n).display().to_string());
         let (name, clients) = (format!("host{n}"), format!("http://127.0.0.1:2379,http://{ip}:2379"));
         let mut line = vec![binary.to_str().expect("a plain path")];

@@ -44,6 +44,11 @@ impl Tone {
         self.job.running()
     }
 
+    /// Has it stand still, with its connection open.
+    pub fn stall(&self) {
+        self.job.signal("-STOP");
+    }
+
     /// Ends it.
     pub fn end(mut self) {
         self.job.terminate();

@@ -46,6 +46,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         dns_listen: vec![],
         icecast: ProgramMode::Off,
         liquidsoap: ProgramMode::Off,
+        icecast_proxy: true,
         icecast_listen: free_addr(),
         admin_socket: None,
         public_ips: vec![Ipv4Addr::LOCALHOST.into()],

@@ -25,14 +25,8 @@ pub(super) fn admission(
 ) -> Admission {
     let ctx = front.context();
     let view = ctx.view.now();
-    if let Some(most) = settings.max_listeners {
-        let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
-        let elsewhere: u32 =
-            elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners).sum();
-        let here = ctx.on_air.get(mount).map_or(0, |live| live.people());
-        if here.saturating_add(elsewhere) >= most {
-            return Admission::Refused(Refuse::Busy(format!("{mount} has as many listeners as it may have ({most})")));
-        }
+    if let Err(refuse) = check_mount(ctx, settings, mount) {
+        return Admission::Refused(refuse);
     }
     let drained = view.catalog.members.get(&view.me).is_some_and(|me| me.drained);
     let place = match front.listeners().take(client.address.ip()) {
@@ -51,6 +45,19 @@ pub(super) fn admission(
             "many listen here from this address, and the last places are for others; try again later".into(),
         )),
     }
+}
+
+/// Refuses where the mount has as many listeners as it may have, at all fronts and Icecasts.
+pub(super) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), Refuse> {
+    let Some(most) = settings.max_listeners else { return Ok(()) };
+    let view = ctx.view.now();
+    let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
+    let elsewhere = elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners);
+    let here = [ctx.on_air.get(mount).map_or(0, |live| live.people()), ctx.on_air.heard_beside(mount)];
+    if elsewhere.chain(here).fold(0, u32::saturating_add) >= most {
+        return Err(Refuse::Busy(format!("{mount} has as many listeners as it may have ({most})")));
+    }
+    Ok(())
 }
 
 /// Whether somebody holds the mount.

@@ -27,7 +27,9 @@ use tokio::{
 use super::{
     FrontError,
     auth::{Auth, Sender},
-    date, listener, metadata, pages, playlist, source,
+    date, icecast_login, listener, metadata, pages, playlist,
+    redirect::{self, Redirects},
+    source,
     transport::Transport,
 };
 use crate::{context::Context, origin::Claims, report::Visit};
@@ -52,11 +54,12 @@ struct Inner {
     listeners: Fair,
     full: Seldom,
     titles: metadata::Pending,
+    redirects: Redirects,
     sent_away: Mutex<SentAway>,
 }
 
 impl Front {
-    pub(super) fn new(claims: Claims, pages: axum::Router) -> Self {
+    pub(super) fn new(claims: Claims, pages: axum::Router, redirects: Redirects) -> Self {
         let context = claims.context();
         let listeners = Fair::new(usize::try_from(context.config.max_clients).unwrap_or(usize::MAX));
         let auth = Auth::start(context);
@@ -68,6 +71,7 @@ impl Front {
                 listeners,
                 full: Seldom::default(),
                 titles: metadata::Pending::default(),
+                redirects,
                 sent_away: Mutex::default(),
             }),
         }
@@ -89,6 +93,11 @@ impl Front {
     /// Titles that wait for their sources.
     pub(super) fn titles(&self) -> &metadata::Pending {
         &self.inner.titles
+    }
+
+    /// What it has for when proxying is off.
+    pub(super) fn redirects(&self) -> &Redirects {
+        &self.inner.redirects
     }
 
     /// The places for listeners.
@@ -300,6 +309,13 @@ fn dispatch(
     let rest = whole.split_off(body_offset);
     let request = Request { stream, from: client.address, client, guest, head, rest, visit };
     match route {
+        Route::Source { mount, passthrough: false } if redirect::applies(&front, &request) => {
+            Box::pin(redirect::source(front, request, mount))
+        }
+        Route::Listen { mount, head_only, passthrough: false } if redirect::applies(&front, &request) => {
+            Box::pin(redirect::listener(front, request, mount, head_only))
+        }
+        Route::IcecastLogin => Box::pin(icecast_login::serve(front, request)),
         Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
         Route::Listen { mount, head_only, passthrough } => {
             Box::pin(listener::serve(front, request, mount, head_only, passthrough))

@@ -168,7 +168,7 @@ async fn begin(
             return Ok(None);
         }
         Admission::Elsewhere(url) => {
-            request.answer(&redirect(&url, &date::now())).await?;
+            request.answer(&redirect(&url, &date::now(), !head_only)).await?;
             return Ok(None);
         }
     };

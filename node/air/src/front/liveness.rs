@@ -26,8 +26,20 @@ pub(super) fn allow_pauses(socket: &TcpStream) -> io::Result<()> {
 }
 
 /// Whether a listener's machine has stopped answering.
-#[allow(unsafe_code, reason = "neither socket2 nor rustix has TCP_INFO")]
 pub(super) fn is_gone(socket: &TcpStream) -> bool {
+    info(socket).is_some_and(|info| {
+        info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
+            && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX
+    })
+}
+
+/// How long ago bytes came last.
+pub(super) fn idle(socket: &impl AsRawFd) -> Option<Duration> {
+    Some(Duration::from_millis(info(socket)?.tcpi_last_data_recv.into()))
+}
+
+#[allow(unsafe_code, reason = "neither socket2 nor rustix has TCP_INFO")]
+fn info(socket: &impl AsRawFd) -> Option<libc::tcp_info> {
     let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;
     // SAFETY: `tcp_info` is all integers, for which zeros are valid, and the kernel writes at most `len` bytes of it.
     let (result, info) = unsafe {
@@ -43,7 +55,5 @@ pub(super) fn is_gone(socket: &TcpStream) -> bool {
             info,
         )
     };
-    result == 0
-        && info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
-        && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX
+    (result == 0).then_some(info)
 }

@@ -11,12 +11,14 @@ mod connection;
 mod date;
 mod error;
 mod http2;
+mod icecast_login;
 mod listener;
 mod liveness;
 mod metadata;
 mod pages;
 mod player;
 mod playlist;
+mod redirect;
 mod renew;
 mod source;
 mod tls;
@@ -30,6 +32,7 @@ use tokio::net::TcpListener;
 
 use crate::{
     handover::Saved,
+    icecast::Inlets,
     origin::{Claims, sweep},
 };
 
@@ -40,10 +43,11 @@ pub(crate) fn start(
     listeners: Vec<TcpListener>,
     pages: axum::Router,
     saved: Saved,
+    inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
     let context = claims.context();
-    let front = connection::Front::new(claims.clone(), pages);
+    let front = connection::Front::new(claims.clone(), pages, redirect::Redirects::new(inlets));
     let door = accept::door(&context.config.places);
     carry_over::resume(&front, &door, saved);
     tls::start(&front, &door);

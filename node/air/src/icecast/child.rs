@@ -38,10 +38,12 @@ const READY_LIMIT: Duration = Duration::from_secs(20);
 const READY_EVERY: Duration = Duration::from_millis(100);
 /// How often it is asked whether it still answers, and how long it has to. 2.5.0 can stop answering for good after it was told of
 /// a new configuration, and its process lives on.
-pub(super) const ASK_EVERY: Duration = Duration::from_secs(10);
+pub(super) const ASK_EVERY: Duration = Duration::from_secs(3);
 /// So many questions in a row go unanswered before it is started anew. That lets its listeners go, and a crowd that comes at once
 /// fills its small queue for a quarter of a minute.
-const UNANSWERED_MAX: u32 = 6;
+const UNANSWERED_MAX: u32 = 7;
+/// After so many the status says so, and nobody is sent to it.
+const UNANSWERED_TOLD: u32 = 2;
 /// Changes that come within this time are told at once; Icecast itself looks once a second.
 const DEBOUNCE: Duration = Duration::from_millis(500);
 /// What it is called in the log.
@@ -158,7 +160,7 @@ impl Supervisor {
 
     async fn watch(&mut self, child: &mut Child) -> Ended {
         let ready = wait_ready(self.listen);
-        let mute = mute(self.listen, self.ask_every);
+        let mute = mute(self.listen, self.ask_every, self.state.clone());
         tokio::pin!(ready, mute);
         let mut is_ready = false;
         let mut configured = true;
@@ -213,12 +215,12 @@ async fn wait_ready(listen: SocketAddr) -> bool {
 }
 
 /// Returns when it has left many questions in a row unanswered.
-async fn mute(listen: SocketAddr, every: Duration) {
+async fn mute(listen: SocketAddr, every: Duration, state: SharedState) {
     let (target, mut unanswered) = (reachable(listen), 0);
     while unanswered < UNANSWERED_MAX {
-        sleep(every).await;
-        let answered = timeout(every, answers(target)).await;
+        let ((), answered) = tokio::join!(sleep(every), timeout(every, answers(target)));
         unanswered = if matches!(answered, Ok(Ok(()))) { 0 } else { unanswered + 1 };
+        state.set(if unanswered < UNANSWERED_TOLD { State::Running } else { State::Mute });
     }
 }
 

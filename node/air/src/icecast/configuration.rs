@@ -8,15 +8,12 @@ use std::{
 use autoradio_machine::{Mount, MountName, SharedMap};
 use autoradio_policy::{
     ClusterView,
-    followers::Followed,
-    icecast_xml::{IcecastConfig, icecast_xml, relayed},
+    icecast_xml::{Dialect, IcecastConfig, icecast_xml, relayed, with_inlets},
     settings::ClusterSettings,
 };
 use autoradio_watched::News;
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-use super::{HOLD_MARGIN_S, SPARE_CLIENTS, secrets::Secrets};
+use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};
 use crate::context::{Config, Context, reachable};
 
 /// What the configuration hangs on besides the node's options. Views change all the time, and this seldom.
@@ -27,66 +24,68 @@ pub(super) struct Wanted {
     /// Of mounts with a burst of their own, which is in milliseconds here and in bytes there.
     bitrates_bits_per_s: BTreeMap<MountName, u64>,
     relays: BTreeSet<MountName>,
-    followed: Followed,
+    inlets: BTreeSet<MountName>,
+    members: usize,
+    dialect: Dialect,
 }
 
 impl Wanted {
     /// Takes a view in; whether something changed.
-    pub(super) fn update(&mut self, view: &ClusterView, heard_here: &BTreeSet<MountName>) -> bool {
-        self.followed.update(view);
-        let relays = relayed(&self.relays, view, &self.followed, heard_here);
-        let mounts = view.catalog.mounts.clone();
-        let here = view.loads.get(&view.me);
-        let bitrate =
-            |(name, _): (&MountName, _)| Some((name.clone(), here?.load.mounts.get(name)?.bitrate_bits_per_s));
-        let with_burst = mounts.iter().filter(|(_, mount)| mount.burst_ms.is_some());
-        let bitrates_bits_per_s = with_burst.filter_map(bitrate).collect();
-        let changed = !mounts.ptr_eq(&self.mounts)
+    pub(super) fn update(&mut self, view: &ClusterView) -> bool {
+        let catalog = &view.catalog;
+        let changed = !catalog.mounts.ptr_eq(&self.mounts)
             || view.settings != self.settings
-            || relays != self.relays
-            || bitrates_bits_per_s != self.bitrates_bits_per_s;
-        self.settings = view.settings.clone();
-        (self.mounts, self.relays, self.bitrates_bits_per_s) = (mounts, relays, bitrates_bits_per_s);
-        changed
+            || catalog.members.len() != self.members;
+        if changed {
+            self.inlets = with_inlets(catalog);
+            self.relays = relayed(&self.relays, catalog);
+            self.bitrates_bits_per_s.retain(|name, _| catalog.mounts.get(name) == self.mounts.get(name));
+            (self.mounts, self.settings, self.members) =
+                (catalog.mounts.clone(), view.settings.clone(), catalog.members.len());
+        }
+        // Measured once for a mount as it is: a bit rate wavers, and each reload is a risk.
+        let measured = self.bitrates_bits_per_s.len();
+        let here = view.loads.get(&view.me).into_iter().flat_map(|heard| &heard.load.mounts);
+        for (name, log) in here.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
+            if self.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
+                self.bitrates_bits_per_s.entry(name.clone()).or_insert(log.bitrate_bits_per_s);
+            }
+        }
+        changed || self.bitrates_bits_per_s.len() > measured
     }
 }
 
-/// Writes the configuration anew whenever another one is wanted.
-pub(super) async fn configure(
-    ctx: &Context,
-    share: &str,
-    secrets: &Secrets,
-    wanted: &mut Wanted,
-    text: &watch::Sender<String>,
-    stop: CancellationToken,
-) {
-    let mut views = ctx.view.watch();
-    loop {
-        tokio::select! {
-            changed = views.changed() => if changed.is_err() { return },
-            () = stop.cancelled() => return,
+/// Writes the configuration, and anew whenever another one is wanted; for ever.
+pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wanted: &mut Wanted, reloads: &Reloads) {
+    let (mut views, mut asked_at) = (ctx.view.watch(), None);
+    views.mark_changed();
+    while views.changed().await.is_ok() {
+        // With each start it may be another version.
+        let starts = ctx.metrics.icecast_starts_total.get().max(1);
+        let is_new = asked_at.replace(starts) != Some(starts);
+        if is_new {
+            wanted.dialect =
+                Dialect::of(&icecast_version(&ctx.config.icecast).await.and_then(Result::ok).unwrap_or_default());
         }
-        if wanted.update(&views.latest(), &ctx.on_air.with_listeners()) {
-            let new = configuration(&ctx.config, share, secrets, wanted);
-            text.send_if_modified(|old| {
-                let differs = *old != new;
-                if differs {
-                    *old = new;
-                }
-                differs
-            });
+        let view = views.latest();
+        if wanted.update(&view) || is_new {
+            reloads.want(configuration(&ctx.config, share, target, wanted), view.catalog.revision.unsigned_abs());
         }
     }
 }
 
-pub(super) fn configuration(config: &Config, share: &str, secrets: &Secrets, wanted: &Wanted) -> String {
+pub(super) fn configuration(config: &Config, share: &str, target: &Target, wanted: &Wanted) -> String {
+    let (secrets, host) = (&target.secrets, wanted.settings.domain().unwrap_or(&config.name));
     let holds = wanted.mounts.values().filter_map(|mount| mount.hold_ms).map(|ms| u64::from(ms) / 1_000);
     let hold_s = holds.chain([wanted.settings.hold.as_secs()]).max().unwrap_or_default();
     let listen = config.icecast_listen;
     let settings = IcecastConfig {
-        hostname: wanted.settings.domain().unwrap_or(&config.name).to_owned(),
-        admin: String::new(),
-        location: String::new(),
+        hostname: host.to_owned(),
+        admin: format!("hostmaster@{host}"),
+        dialect: wanted.dialect,
+        inlets: wanted.inlets.clone(),
+        layout: target.layout,
+        login_password: secrets.login.reveal().to_owned(),
         bind: (!listen.ip().is_unspecified()).then(|| listen.ip()),
         port: listen.port(),
         source_password: secrets.source.reveal().to_owned(),

@@ -68,7 +68,10 @@ impl Program {
 
     /// The command that runs it in the foreground.
     pub(super) fn command(&self) -> Command {
-        command(&self.path, &["-c", CONFIG_FILE], &self.dir, self.user.as_ref())
+        let mut command = command(&self.path, &["-c", CONFIG_FILE], &self.dir, self.user.as_ref());
+        // It asks the daemon about passwords by libcurl, which would send them to the machine's proxy.
+        command.env("no_proxy", "*");
+        command
     }
 }
 

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_policy::icecast_xml::Layout;
 use autoradio_process::backoff::jittered;
 use bytes::Bytes;
 use prometheus_client::metrics::counter::Counter;
@@ -64,16 +65,17 @@ pub(crate) trait Tap: Send {
 /// Where to.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
-    address: SocketAddr,
-    secrets: Secrets,
+    pub(super) address: SocketAddr,
+    pub(super) secrets: Secrets,
+    pub(super) layout: Layout,
     connections: Counter,
     titles: Arc<Semaphore>,
 }
 
 impl Target {
     /// The Icecast that listens there, and has these passwords; connections to it are counted.
-    pub(super) fn new(address: SocketAddr, secrets: Secrets, connections: Counter) -> Self {
-        Self { address, secrets, connections, titles: Arc::new(Semaphore::new(TITLES_MAX)) }
+    pub(super) fn new(address: SocketAddr, secrets: Secrets, layout: Layout, connections: Counter) -> Self {
+        Self { address, secrets, layout, connections, titles: Arc::new(Semaphore::new(TITLES_MAX)) }
     }
 }
 

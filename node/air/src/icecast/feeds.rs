@@ -52,7 +52,7 @@ pub(super) async fn run<T: Tap + 'static>(
             }
             let Some(tap) = tap(&name) else { continue };
             let stop = all.child_token();
-            let task = tokio::spawn(feed(name.to_string(), tap, target.clone(), stop.clone()));
+            let task = tokio::spawn(feed(target.layout.fed(&name), tap, target.clone(), stop.clone()));
             feeds.insert(name, (stop, task));
         }
         tokio::select! {

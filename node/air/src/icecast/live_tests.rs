@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use autoradio_policy::{ClusterView, sample};
 
-use super::*;
+use super::{configuration::configuration, *};
 use crate::{
     context::{Config, ProgramMode},
     icecast_state::{SharedState, State},
@@ -99,6 +99,7 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
         http_listen: Vec::new(),
         icecast: ProgramMode::Auto,
         icecast_listen,
+        icecast_proxy: true,
         liquidsoap: ProgramMode::Off,
         max_clients: 1_000,
         trusted_proxies: vec![],
@@ -116,8 +117,9 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
     let settings = told(dir.path(), address);
     let render = |view: &ClusterView| {
         let mut wanted = Wanted::default();
-        wanted.update(view, &BTreeSet::new());
-        configuration(&settings, SHARES[0], &secrets, &wanted)
+        wanted.update(view);
+        let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, Counter::default());
+        configuration(&settings, SHARES[0], &target, &wanted)
     };
     let mut view = sample::view();
     let (config, receiver) = watch::channel(render(&view));
@@ -132,7 +134,7 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
         ask_every: child::ASK_EVERY,
     };
     let supervising = tokio::spawn(async move { supervisor.run().await });
-    let target = Target::new(address, secrets.clone(), connections.clone());
+    let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, connections.clone());
     let name = MountName::parse("/loop.mp3").unwrap();
     let (_live, receiver) = watch::channel(BTreeSet::from([name]));
     let (tap, end) = (|_: &MountName| Some(LoopTap { at: 0 }), stop.clone());

@@ -2,12 +2,15 @@
 //! with a generated configuration, and feeds it the mounts that it has a log of. Others it fetches from the front when somebody
 //! asks for them, so that `http://node:8000/PATH` plays on every node.
 
+mod admin;
 mod child;
 mod configuration;
 mod executable;
 mod feed;
 mod feeds;
 mod heard;
+mod inlet;
+mod reload;
 mod request;
 mod secrets;
 mod version;
@@ -17,18 +20,23 @@ pub use version::icecast_version;
 #[cfg(test)]
 mod live_tests;
 
+pub(crate) use admin::Answered;
 pub(crate) use feed::{Beginning, Next, Tap};
+pub(crate) use inlet::{Inlet, Inlets};
 
 use std::{collections::BTreeSet, path::Path};
 
 use autoradio_machine::MountName;
+use autoradio_policy::icecast_xml::Layout;
+use autoradio_watched::News;
 use tokio::sync::watch;
 
 use self::{
     child::Supervisor,
-    configuration::{Wanted, configuration, configure},
+    configuration::{Wanted, configure},
     executable::{PROGRAMS, Program},
     feed::Target,
+    reload::Reloads,
     secrets::Secrets,
 };
 use crate::{
@@ -57,7 +65,8 @@ pub enum IcecastError {
 #[derive(Clone, Debug)]
 pub(crate) struct Icecast {
     target: Target,
-    secrets: Secrets,
+    /// The revision that its configuration is of.
+    taken: watch::Receiver<u64>,
 }
 
 /// Runs the local Icecast until the node stops; its state is `ctx.metrics.icecast`. `None` where it is off or
@@ -72,9 +81,8 @@ pub(crate) fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     };
     let secrets = Secrets::random()?;
     let share = SHARES.into_iter().find(|share| Path::new(share).is_dir()).unwrap_or(SHARES[0]);
-    let mut wanted = Wanted::default();
-    wanted.update(&ctx.view.now(), &BTreeSet::new());
-    let (text, config) = watch::channel(configuration(&ctx.config, share, &secrets, &wanted));
+    let reloads = Reloads::default();
+    let (config, taken) = (reloads.text.subscribe(), reloads.taken.subscribe());
     let supervisor = Supervisor {
         program: Program::new(path, ctx.config.data_dir.join("icecast")),
         listen: ctx.config.icecast_listen,
@@ -84,17 +92,33 @@ pub(crate) fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
         stop: ctx.stop.clone(),
         ask_every: child::ASK_EVERY,
     };
-    ctx.lasting.keep("the owner of the local Icecast", supervisor, |supervisor, _| Box::pin(supervisor.run()));
-    let address = reachable(ctx.config.icecast_listen);
-    let target = Target::new(address, secrets.clone(), ctx.metrics.icecast_feeds_total.clone());
-    let own = (ctx.clone(), share, secrets.clone(), wanted, text);
-    ctx.lasting.keep("the local Icecast's configuration", own, |(ctx, share, secrets, wanted, text), stop| {
-        Box::pin(configure(ctx, share, secrets, wanted, text, stop))
+    ctx.lasting.keep("the owner of the local Icecast", supervisor, |supervisor, stop| {
+        Box::pin(async move {
+            if let Some(Ok(_)) = stop.run_until_cancelled(supervisor.config.until(|text| !text.is_empty())).await {
+                supervisor.run().await;
+            }
+        })
     });
-    Ok(Some(Icecast { target, secrets }))
+    let layout = if ctx.config.icecast_proxy { Layout::ListenersOnly } else { Layout::WithSources };
+    let target =
+        Target::new(reachable(ctx.config.icecast_listen), secrets, layout, ctx.metrics.icecast_feeds_total.clone());
+    let own = (ctx.clone(), target.clone(), Wanted::default(), reloads);
+    ctx.lasting.keep("the local Icecast's configuration", own, move |(ctx, target, wanted, reloads), stop| {
+        Box::pin(async move {
+            let both =
+                async { tokio::join!(configure(ctx, share, target, wanted, reloads), reloads.confirm(ctx, target)) };
+            stop.run_until_cancelled(both).await;
+        })
+    });
+    Ok(Some(Icecast { target, taken }))
 }
 
 impl Icecast {
+    /// Where encoders send to it; `None` where they may not.
+    pub(crate) fn inlets(&self) -> Option<Inlets> {
+        (self.target.layout == Layout::WithSources).then(|| Inlets::new(self.target.clone(), self.taken.clone()))
+    }
+
     /// Feeds each mount of `live` (those whose logs are kept up on this node) with what `tap` opens for it, until the node stops.
     pub(crate) fn feed<T: Tap + 'static>(
         &self,
@@ -102,10 +126,9 @@ impl Icecast {
         live: watch::Receiver<BTreeSet<MountName>>,
         tap: impl Fn(&MountName) -> Option<T> + Send + Sync + 'static,
     ) {
-        let own = (ctx.clone(), self.secrets.clone(), live.clone());
-        ctx.lasting.keep("who hears the local Icecast", own, |(ctx, secrets, live), stop| {
-            Box::pin(heard::watch(ctx, secrets, live, stop))
-        });
+        let own = (ctx.clone(), self.target.clone());
+        ctx.lasting
+            .keep("who hears the local Icecast", own, |(ctx, target), stop| Box::pin(heard::watch(ctx, target, stop)));
         let places = ctx.config.places.feeds;
         ctx.lasting.keep(
             "the feeds of the local Icecast",

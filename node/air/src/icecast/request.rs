@@ -39,10 +39,18 @@ pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, ti
     )
 }
 
-/// The head that asks for the mounts with their listeners.
-pub(super) fn list_mounts(address: SocketAddr, password: &Password) -> String {
-    let admin = basic("admin", password);
-    format!("GET /admin/listmounts HTTP/1.0\r\nHost: {address}\r\nAuthorization: {admin}\r\n\r\n")
+/// The head that asks for a page below `/admin/`, of one mount or of all.
+pub(super) fn admin(page: &str, mount: Option<&str>, address: SocketAddr, password: &Password) -> String {
+    let (admin, query) =
+        (basic("admin", password), mount.map_or_else(String::new, |mount| format!("?mount={}", encode(mount))));
+    format!(
+        "GET /admin/{page}{query} HTTP/1.0\r\nHost: {address}\r\nAuthorization: {admin}\r\nConnection: close\r\n\r\n"
+    )
+}
+
+/// The head of a listener that wants titles.
+pub(super) fn listen(path: &str, address: SocketAddr) -> String {
+    format!("GET {} HTTP/1.0\r\nHost: {address}\r\nIcy-MetaData: 1\r\n\r\n", encode_path(path))
 }
 
 /// The status of an answer's head.

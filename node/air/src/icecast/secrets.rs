@@ -8,12 +8,18 @@ pub(super) struct Secrets {
     pub(super) source: Password,
     pub(super) admin: Password,
     pub(super) relay: Password,
+    pub(super) login: Password,
 }
 
 impl Secrets {
     /// New ones.
     pub(super) fn random() -> Result<Self, getrandom::Error> {
-        Ok(Self { source: Password::random()?, admin: Password::random()?, relay: Password::random()? })
+        Ok(Self {
+            source: Password::random()?,
+            admin: Password::random()?,
+            relay: Password::random()?,
+            login: Password::random()?,
+        })
     }
 }
 

@@ -24,7 +24,7 @@ pub struct OnAir {
     mounts: Arc<RwLock<BTreeMap<MountName, Arc<LiveMount>>>>,
     names: Arc<watch::Sender<BTreeSet<MountName>>>,
     kept_up: Arc<watch::Sender<BTreeSet<MountName>>>,
-    heard_beside: Arc<RwLock<BTreeSet<MountName>>>,
+    heard_beside: Arc<RwLock<BTreeMap<MountName, u32>>>,
     clock: AwakeClock,
     audience: Audience,
     shows: Shows,
@@ -117,25 +117,31 @@ impl OnAir {
         });
     }
 
-    /// Takes in which mounts somebody hears beside this node's own listeners, by way of what is fed from its logs.
-    pub fn set_heard_beside(&self, mounts: BTreeSet<MountName>) {
+    /// Takes in how many hear each mount beside this node's own listeners, by way of what is fed from its logs.
+    pub fn set_heard_beside(&self, mounts: BTreeMap<MountName, u32>) {
         let known = std::mem::replace(&mut *self.heard_beside.write().expect(UNPOISONED), mounts.clone());
-        if known != mounts {
+        if !known.keys().eq(mounts.keys()) {
             self.names.send_modify(|_| {});
         }
+    }
+
+    /// How many hear a mount beside this node's own listeners.
+    #[must_use]
+    pub fn heard_beside(&self, name: &MountName) -> u32 {
+        self.heard_beside.read().expect(UNPOISONED).get(name).copied().unwrap_or(0)
     }
 
     /// Whether somebody hears a mount here, or waits for it.
     #[must_use]
     pub fn is_heard(&self, name: &MountName) -> bool {
         let has_listener = self.get(name).is_some_and(|live| live.listeners() > 0);
-        has_listener || self.heard_beside.read().expect(UNPOISONED).contains(name)
+        has_listener || self.heard_beside(name) > 0
     }
 
     /// Mounts with listeners here.
     #[must_use]
     pub fn with_listeners(&self) -> BTreeSet<MountName> {
-        let mut heard = self.heard_beside.read().expect(UNPOISONED).clone();
+        let mut heard: BTreeSet<_> = self.heard_beside.read().expect(UNPOISONED).keys().cloned().collect();
         heard.extend(self.all().iter().filter(|live| live.listeners() > 0).map(|live| live.name().clone()));
         heard
     }
@@ -143,7 +149,12 @@ impl OnAir {
     /// What this node reports of its logs.
     #[must_use]
     pub fn loads(&self) -> BTreeMap<MountName, MountLoad> {
-        self.all().iter().map(|live| (live.name().clone(), live.load())).collect()
+        let load = |live: &Arc<LiveMount>| {
+            let mut load = live.load();
+            load.listeners = load.listeners.saturating_add(self.heard_beside(live.name()));
+            (live.name().clone(), load)
+        };
+        self.all().iter().map(load).collect()
     }
 
     /// Forgets a log, unless another has taken its place.

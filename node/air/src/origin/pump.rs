@@ -230,12 +230,13 @@ impl Pump {
     fn follow(&mut self, catalog: &Catalog) {
         self.health.look(catalog, self.now().saturating_sub(self.heard));
         if let Some(writer) = &self.writer {
-            return writer.handle().set_dead_air(self.health.is_dead_air());
+            writer.handle().set_dead_air(self.health.is_dead_air());
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::own());
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
             (self.origin.priority, self.seat.priority) = (priority, priority);
+            self.writer.iter_mut().for_each(|writer| writer.raise_priority(priority));
         }
     }
 

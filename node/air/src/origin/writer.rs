@@ -62,6 +62,11 @@ impl Writer {
         self.held.epoch
     }
 
+    /// Has the claim made anew, if this is higher than its priority.
+    pub(crate) fn raise_priority(&mut self, priority: i32) {
+        self.origin.priority = self.origin.priority.max(priority);
+    }
+
     /// The place that it has on this node.
     pub(crate) fn handle(&self) -> &SourceHandle {
         &self.handle
@@ -119,6 +124,7 @@ impl Writer {
         }
         match catalog.origins.get(self.live.name()) {
             Some(claim) if claim.epoch > self.held.epoch => Standing::Overtaken(claim.origin.priority),
+            Some(claim) if claim.origin.priority < self.origin.priority => Standing::Lost,
             // Without a majority nobody can say that the lease is gone: those who can be reached are served on. Another
             // epoch fences this one's frames wherever it is known, and is learned of with the majority.
             Some(_) if lease.is_none() || lease == Some(self.held.lease) => Standing::Held,

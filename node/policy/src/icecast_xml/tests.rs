@@ -5,7 +5,10 @@ fn config() -> IcecastConfig {
     IcecastConfig {
         hostname: "host1.radio.test".into(),
         admin: "admin@radio.test".into(),
-        location: "here".into(),
+        dialect: Dialect::V24,
+        layout: Layout::ListenersOnly,
+        inlets: [name("/a&b.mp3")].into(),
+        login_password: "l0gin".into(),
         bind: Some(IpAddr::from([192, 0, 2, 1])),
         port: 8000,
         source_password: "s3cret&<".into(),
@@ -39,6 +42,21 @@ fn the_whole_file() {
     assert_eq!(text, icecast_xml(&config(), &mounts, &rates, &relays));
     let without_front = icecast_xml(&IcecastConfig { front: None, ..config() }, &mounts, &rates, &relays);
     assert!(!without_front.contains("relay>") && !without_front.contains("fallback"));
+}
+
+#[test]
+fn with_sources_in_both_dialects() {
+    let mounts = SharedMap::unit(name("/a&b.mp3"), Arc::new(example::mount()));
+    let [old, new] = ["Icecast 2.4.4", "Icecast 2.5.0"].map(|version| {
+        let config = IcecastConfig { dialect: Dialect::of(version), layout: Layout::WithSources, ..config() };
+        icecast_xml(&config, &mounts, &BTreeMap::new(), &[name("/a&b.mp3")].into())
+    });
+    assert_ne!(mark(&old), mark(&new));
+    insta::assert_snapshot!(old + &new);
+    assert_eq!(
+        ["Icecast 2.4.0-kh22", "", "Icecast 2.4.99.3"].map(Dialect::of),
+        [Dialect::V24, Dialect::V24, Dialect::V25]
+    );
 }
 
 #[test]

@@ -1,0 +1,84 @@
+//! Proxying off: listeners and sources of `/PATH` are sent to an Icecast. Where none runs, the front serves them itself.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use autoradio_machine::MountName;
+use autoradio_policy::{
+    answer::{Refuse, redirect, redirect_source},
+    redirect::{Destination, for_listener, for_source},
+};
+
+use super::{
+    FrontError, admission,
+    connection::{Front, Request},
+    date, listener, source,
+};
+use crate::{icecast::Inlets, icecast_state::State};
+
+/// What the front has for it.
+pub(super) struct Redirects {
+    /// Where this node's Icecast takes sources.
+    pub(super) inlets: Option<Inlets>,
+    /// How many listeners were sent away.
+    turn: AtomicU64,
+}
+
+impl Redirects {
+    pub(super) fn new(inlets: Option<Inlets>) -> Self {
+        Self { inlets, turn: AtomicU64::new(0) }
+    }
+}
+
+/// Whether a request is for an Icecast. Its port has no TLS, and is not behind anybody's proxy.
+pub(super) fn applies(front: &Front, request: &Request) -> bool {
+    !front.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
+}
+
+async fn wait_for_icecast(front: &Front, mount: &MountName) {
+    let ctx = front.context();
+    if let Some(inlets) = front.redirects().inlets.as_ref().filter(|_| ctx.metrics.icecast.get() == State::Running) {
+        inlets.wait_for_mount(ctx.raft.catalog().created(mount)).await;
+    }
+}
+
+/// Sends a listener on.
+pub(super) async fn listener(
+    front: Front,
+    request: Request,
+    mount: MountName,
+    head_only: bool,
+) -> Result<(), FrontError> {
+    let Some(settings) = front.mount(&mount).await else { return request.refuse(&Refuse::UnknownMount).await };
+    if let Err(refuse) = admission::check_mount(front.context(), &settings, &mount) {
+        return request.refuse(&refuse).await;
+    }
+    wait_for_icecast(&front, &mount).await;
+    let (view, turn) = (front.context().view.now(), front.redirects().turn.fetch_add(1, Ordering::Relaxed));
+    let destination = for_listener(&front.foreseen(&view), &mount, turn);
+    if let (Destination::Icecast(node, _), false) = (&destination, head_only) {
+        front.sent_to(&view, *node, &mount);
+    }
+    drop(view);
+    match destination {
+        Destination::Icecast(_, url) => request.answer(&redirect(&url, &date::now(), !head_only)).await,
+        Destination::Full => {
+            request.refuse(&Refuse::Busy("all nodes have as many listeners as they may have".into())).await
+        }
+        Destination::Front => listener::serve(front, request, mount, head_only, false).await,
+    }
+}
+
+/// Sends a source on.
+pub(super) async fn source(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
+    let ctx = front.context();
+    let is_transcoder = ctx.transcoders.sender(&ctx.config, &mount, &request.head, request.from.ip()).is_some();
+    // Icecast 2.4 would leave the sizes of chunks in the sound.
+    if !is_transcoder && !request.head.is_chunked() && front.mount(&mount).await.is_some() {
+        wait_for_icecast(&front, &mount).await;
+        if let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth()) {
+            tracing::info!(%mount, from = %request.from, "source sent to an Icecast; one that cannot follow has /_stream{mount}");
+            return request.answer(&redirect_source(&url, &date::now())).await;
+        }
+    }
+    source::serve(front, request, mount).await
+}

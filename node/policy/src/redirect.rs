@@ -1,0 +1,154 @@
+//! Proxying off: to whose Icecast a listener or a source is sent.
+
+use autoradio_machine::{Member, MountName, NodeId, Policy};
+
+use crate::{
+    ClusterView, Load,
+    balance::{score, url_at},
+    dice::Dice,
+    fitness::{Unfit, bandwidth_percent, clients_percent, fitness},
+    icecast_xml::with_inlets,
+    target::percent_encode,
+};
+
+/// 2^64 divided by the golden ratio: its multiples lie more evenly than lots do, so that a crowd is spread as the weights say, and not
+/// only on average.
+const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// Where a listener goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Destination {
+    /// To this node's Icecast, by this URL.
+    Icecast(NodeId, String),
+    /// Every Icecast's node is full.
+    Full,
+    /// No Icecast runs on a node that is in service: the front serves.
+    Front,
+}
+
+/// Nodes in service whose Icecast runs, full or not.
+fn running(view: &ClusterView) -> impl Iterator<Item = (&Member, &Load)> {
+    view.catalog.members.values().filter_map(|member| {
+        let load = &*view.loads.get(&member.id)?.load;
+        let in_service = matches!(fitness(view, member.id), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull));
+        (in_service && load.icecast == "running" && !member.public.ips.is_empty()).then_some((&**member, load))
+    })
+}
+
+fn url(view: &ClusterView, member: &Member, mount: &MountName) -> Option<String> {
+    url_at(member, &view.settings.domain, member.public.icecast_port, mount)
+}
+
+/// Where this node's listener of the number `turn` goes.
+#[must_use]
+pub fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
+    let policy = &view.settings.lb_policy;
+    let has_room =
+        |(member, load): &(&Member, &Load)| clients_percent(member, load).max(bandwidth_percent(member, load)) < 100;
+    let has_log = |load: &Load| load.mounts.get(mount).is_some_and(|log| log.live);
+    let tier = |(member, load): &(&Member, &Load)| (fitness(view, member.id).is_ok(), has_log(load));
+    let Some(best) = running(view).filter(has_room).map(|node| tier(&node)).max() else {
+        return if running(view).next().is_some() { Destination::Full } else { Destination::Front };
+    };
+    let nodes = running(view).filter(|node| has_room(node) && tier(node) == best);
+    let mut nodes: Vec<_> = nodes.map(|(member, load)| (member, score(policy, member, load).max(1))).collect();
+    let chosen = match policy.policy {
+        Policy::Random => in_turn(&nodes, turn, |_| 1),
+        Policy::Weighted => in_turn(&nodes, turn, |score| score),
+        Policy::Best | Policy::Least => {
+            Dice::new(turn ^ view.me).shuffle(&mut nodes);
+            let among = if policy.policy == Policy::Least { 2 } else { nodes.len() };
+            nodes.iter().take(among).max_by_key(|(_, score)| *score).map(|(member, _)| *member)
+        }
+    };
+    chosen
+        .and_then(|member| Some(Destination::Icecast(member.id, url(view, member, mount)?)))
+        .unwrap_or(Destination::Front)
+}
+
+fn in_turn<'a>(nodes: &[(&'a Member, u64)], turn: u64, weight: fn(u64) -> u64) -> Option<&'a Member> {
+    let weights = || nodes.iter().map(|(member, score)| (*member, u128::from(weight(*score))));
+    let point = (u128::from(turn.wrapping_mul(GOLDEN)) * weights().map(|(_, weight)| weight).sum::<u128>()) >> 64;
+    let mut reached = 0;
+    weights().find_map(|(member, weight)| {
+        reached += weight;
+        (point < reached).then_some(member)
+    })
+}
+
+/// Where a source goes; `None` where no Icecast takes one. To this node, which is known to live, unless the mount's source is here: an
+/// Icecast takes one for a path. The credentials that it came with are in the URL, since ffmpeg takes none along.
+#[must_use]
+pub fn for_source(view: &ClusterView, mount: &MountName, credentials: Option<(String, String)>) -> Option<String> {
+    with_inlets(&view.catalog).contains(mount).then_some(())?;
+    let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
+    let is_origin = |member: &Member| claim.is_some_and(|claim| claim.origin.node == member.id);
+    let takers = running(view).filter(|(member, load)| load.icecast_takes_sources && !is_origin(member));
+    let (member, _) = takers.min_by_key(|(member, load)| (member.id != view.me, load.listeners))?;
+    let encoded = |text: &str| percent_encode(text, b"-._~");
+    let login =
+        credentials.map_or_else(String::new, |(user, password)| format!("{}:{}@", encoded(&user), encoded(&password)));
+    Some(url(view, member, mount)?.replacen("://", &format!("://{login}"), 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeMap, sync::Arc};
+
+    use super::*;
+    use crate::example::{Example, name};
+
+    fn example() -> Example {
+        let mut it = Example::nodes(3);
+        it.mount("/a");
+        for id in 1..=3 {
+            it.member(id).public.max_clients = 1_000;
+            (it.load(id).icecast, it.load(id).icecast_takes_sources) = ("running".into(), true);
+        }
+        it
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_500_in_a_row_are_spread_as_the_weights_say(first in 0_u64..1 << 60, used in [0_u32..70, 0..70, 0..70]) {
+            let mut it = example();
+            Arc::make_mut(&mut it.view.settings).lb_policy = "listeners_score,weighted".parse().unwrap();
+            (1..).zip(used).for_each(|(id, percent)| it.load(id).listeners = percent * 10);
+            let mut sent = BTreeMap::<_, u32>::new();
+            for turn in first..first + 500 {
+                let Destination::Icecast(id, _) = for_listener(&it.view, &name("/a"), turn) else { panic!("there is room") };
+                *sent.entry(id).or_default() += 1;
+            }
+            for (id, percent) in (1..).zip(used) {
+                let due = 500 * (100 - percent) / (300 - used.iter().sum::<u32>());
+                assert!(sent[&id].abs_diff(due) <= due / 10, "{sent:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn nobody_is_sent_where_he_would_hear_nothing() {
+        let mut it = example();
+        it.load(1).icecast = "starting".into();
+        it.member(2).drained = true;
+        it.load(3).listeners = 999;
+        assert!(
+            matches!(for_listener(&it.view, &name("/a"), 0), Destination::Icecast(3, url) if url.ends_with(":8000/a"))
+        );
+        it.load(3).listeners = 1_000;
+        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Full);
+        it.heard(3).age_ms = 5_000;
+        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Front);
+        assert_eq!(for_source(&it.view, &name("/a"), None), None);
+    }
+
+    #[test]
+    fn a_second_source_goes_to_another_icecast_with_its_credentials() {
+        let mut it = example();
+        let first = for_source(&it.view, &name("/a"), None);
+        it.on_air("/a", 1, 7, 1, &[1]);
+        assert_ne!(for_source(&it.view, &name("/a"), None), first);
+        let url = for_source(&it.view, &name("/a"), Some(("a@b".into(), "c/\r\n".into()))).unwrap();
+        assert!(url.starts_with("http://a%40b:c%2F%0D%0A@"), "{url}");
+    }
+}
