@@ -89,7 +89,7 @@ pub struct Handover {
     /// Nobody is accepted any more: newcomers wait in the backlog.
     pub(crate) closed: CancellationToken,
     /// Listeners and sources are to park.
-    pub(crate) frozen: CancellationToken,
+    pub frozen: CancellationToken,
     requests: TaskTracker,
     streams: TaskTracker,
     parked: Mutex<Vec<Parked>>,

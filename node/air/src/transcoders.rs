@@ -153,6 +153,7 @@ mod tests {
             http_listen: vec![([192, 0, 2, 1], 80).into()],
             icecast: ProgramMode::Off,
             icecast_listen: ([127, 0, 0, 1], 8000).into(),
+            icecast_proxy: true,
             liquidsoap: ProgramMode::Off,
             max_clients: 1,
             trusted_proxies: vec![],

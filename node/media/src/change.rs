@@ -69,6 +69,9 @@ pub struct Chain {
     pub header: Option<Position>,
     /// Equal where a decoder can go on.
     pub setup: u32,
+    /// In Ogg: equal where codec, rate and channels are.
+    #[serde(default)]
+    pub format: Option<u32>,
 }
 
 impl Chain {
@@ -95,7 +98,14 @@ impl Chain {
             }
             (None, _) => 0,
         };
-        Self { header: header.map(|header| header.position), setup }
+        let format = match &header {
+            Some(header) if self.header == Some(header.position) => self.format,
+            Some(header) if container == Container::Ogg => {
+                Some(CRC.checksum(sounds(&header.data).iter().map(Sound::format).collect::<String>().as_bytes()))
+            }
+            _ => None,
+        };
+        Self { header: header.map(|header| header.position), setup, format }
     }
 }
 

@@ -148,6 +148,12 @@ impl FlacParser {
                 self.searched = (0, 0);
                 return Some(());
             }
+            // It was cut short, or a tag follows it: what surely begins here must not go with it.
+            let is_next = FrameHeader::parse(after).is_some_and(|next| next.number == header.number + header.step());
+            if is_next || matches!(after.strip_prefix(MAGIC), Some([0 | LAST_BLOCK, 0, 0, 34, ..])) {
+                self.skip(end);
+                return Some(());
+            }
         }
         // It is damaged. All that was searched goes, so that no byte is searched twice.
         (known == longest).then(|| self.skip(known))

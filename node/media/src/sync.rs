@@ -16,7 +16,7 @@ use crate::{Cut, FrameKind};
 const HELD_BYTES_MAX: usize = 8191 + 16;
 /// A tag that says it is larger is taken for chance and searched for frames: 1 MiB has room for a cover picture, and
 /// is a minute of a stream.
-const TAG_BYTES_MAX: usize = 1024 * 1024;
+const TAG_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// An ID3v2 tag's header, and its footer.
 pub(crate) const TAG_HEADER_BYTES: usize = 10;
 
@@ -212,7 +212,7 @@ fn tag(rest: &[u8]) -> Step {
         return Step::Skip(1);
     }
     let Some(header) = rest.first_chunk::<TAG_HEADER_BYTES>() else { return Step::Wait };
-    Step::Skip(tag_bytes(header).filter(|bytes| *bytes <= TAG_BYTES_MAX).unwrap_or(1))
+    Step::Skip(tag_bytes(header).unwrap_or(1))
 }
 
 /// How long the ID3v2 tag is that begins so, if it is one.
@@ -224,7 +224,7 @@ pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
     }
     let size = size.iter().fold(0, |size, byte| size << 7 | usize::from(*byte));
     let footer = if flags & 0x10 != 0 { TAG_HEADER_BYTES } else { 0 };
-    Some(TAG_HEADER_BYTES + size + footer)
+    Some(TAG_HEADER_BYTES + size + footer).filter(|bytes| *bytes <= TAG_BYTES_MAX)
 }
 
 /// `stereo`, for [`Header::channels`].

@@ -1,6 +1,6 @@
 //! Whether a new source may take a mount that another claim holds.
 
-use autoradio_machine::{Claim, NodeId, Origin, Revision};
+use autoradio_machine::{Claim, FALLBACK_PRIORITY, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY};
 
 use crate::{ClusterView, fitness::is_alive};
 
@@ -12,6 +12,17 @@ pub const ASKED_MIN_MS: u64 = 1_000;
 pub const SOURCE_STALLED_MS: u64 = 3_000;
 /// Lossless silence takes no room, and fills an Ogg page in 27 s.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
+
+/// Its value is the name of the node whose turn it is to restart.
+pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
+
+/// Whether a claim stands against a newcomer of no higher priority while its node restarts: an encoder is carried over to the next
+/// process. Who may be that encoder, and a fallback, do not wait for a process that may never come.
+#[must_use]
+pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
+    let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
+    is_encoder && !newcomer.is_fallback() && !may_be_back(holder, newcomer)
+}
 
 /// What the holder said when it was asked about the mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,12 +141,24 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answ
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::RELAY_PRIORITY;
-
     use super::*;
     use crate::example::{Example, name};
 
     /// A DJ whose line broke for a second was locked out by his own dead connection.
+    /// A standby encoder that tried again and again got the mount of a dj whose node was upgraded.
+    #[test]
+    fn only_an_encoders_claim_outlives_a_restart_and_only_against_others() {
+        let of = |source: &str, priority| Origin {
+            source: source.into(),
+            user_agent: "butt".into(),
+            priority,
+            ..Origin::default()
+        };
+        let newcomers = [of("b", 0), of("a", 0), of("b", FALLBACK_PRIORITY)];
+        assert_eq!(newcomers.map(|newcomer| outlives_restart(&of("a", 0), &newcomer)), [true, false, false]);
+        assert!(!outlives_restart(&of("a", RELAY_PRIORITY), &of("b", RELAY_PRIORITY)));
+    }
+
     #[test]
     fn who_is_back_waits_for_his_own_dead_connection() {
         let origin = |source: &str, user_agent: &str| Origin {

@@ -54,6 +54,9 @@ const PARTS_STOP: Duration = Duration::from_secs(4);
 /// And the tasks that they stand on.
 const CORE_STOP: Duration = Duration::from_secs(1);
 
+/// In place of each of these two where listeners were left to the next process: they stand still until that runs.
+const HURRIED_STOP: Duration = Duration::from_millis(500);
+
 /// How long the consensus is given to flush and close.
 const CONSENSUS_STOP: Duration = Duration::from_secs(3);
 
@@ -148,19 +151,24 @@ impl Node {
     /// Stops the node: listeners and sources first, the consensus last. Takes at most ten seconds, whatever is stuck.
     pub async fn stop(self) {
         self.context.metrics.life.set_ready(false);
-        self.hand_over().await;
-        self.context.stop.cancel();
-        self.context.tasks.close();
-        if timeout(PARTS_STOP, self.context.tasks.wait()).await.is_err() {
-            tracing::warn!(tasks = self.context.tasks.len(), "some tasks did not end in {PARTS_STOP:?}; left behind");
+        let hurries = self.context.air.handover.frozen.is_cancelled();
+        if !hurries {
+            self.hand_over().await;
         }
-        self.core_stop.cancel();
-        self.core_tasks.close();
-        if timeout(CORE_STOP, self.core_tasks.wait()).await.is_err() {
-            tracing::warn!(tasks = self.core_tasks.len(), "some tasks did not end in {CORE_STOP:?}; left behind");
+        for (stop, tasks, usual) in
+            [(&self.context.stop, &self.context.tasks, PARTS_STOP), (&self.core_stop, &self.core_tasks, CORE_STOP)]
+        {
+            let limit = if hurries { HURRIED_STOP } else { usual };
+            stop.cancel();
+            tasks.close();
+            if timeout(limit, tasks.wait()).await.is_err() {
+                tracing::warn!(tasks = tasks.len(), "some tasks did not end in {limit:?}; left behind");
+            }
         }
         // It may have been chosen again meanwhile.
-        self.hand_over().await;
+        if !hurries {
+            self.hand_over().await;
+        }
         match timeout(CONSENSUS_STOP, self.context.raft.consensus().shutdown()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::warn!(%error, "the consensus did not stop cleanly"),

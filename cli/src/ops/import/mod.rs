@@ -156,12 +156,12 @@ fn layers<'a>(root: Element<'a>, name: &str) -> Vec<Element<'a>> {
     layers
 }
 
-/// Whether a name is as a pattern with `*` says.
+/// Whether a name is as a pattern says, as by `fnmatch`, to which several stars are one.
 fn matches(pattern: &str, name: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else { return pattern == name };
-    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let between = name.strip_prefix(first).and_then(|name| name.strip_suffix(last));
-    between.and_then(|left| middle.split('*').try_fold(left, |left, part| Some(left.split_once(part)?.1))).is_some()
+    let mut letters: Vec<char> = pattern.chars().collect();
+    letters.dedup_by(|one, other| (*one, *other) == ('*', '*'));
+    let glob = glob::Pattern::new(&String::from_iter(letters).replace("[^", "[!"));
+    glob.map_or(pattern == name, |glob| glob.matches(name))
 }
 
 fn path(name: &str) -> String {

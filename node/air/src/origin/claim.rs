@@ -3,10 +3,14 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::{RaftError, RaftHandle};
-use autoradio_machine::{Claim, Command, LeaseId, MountName, Origin, Refusal, Response, claim_origin, release_origin};
+use autoradio_machine::{
+    Claim, Command, LeaseId, MountName, NodeId, Origin, RangeRequest, Refusal, Response, claim_origin, release_origin,
+};
 use autoradio_policy::{
     answer::Refuse,
-    takeover::{Decision, HolderAnswer, by_priority, decide, is_mute, may_be_back, stalled_ms},
+    takeover::{
+        Decision, HolderAnswer, RESTART_KEY, by_priority, decide, is_mute, may_be_back, outlives_restart, stalled_ms,
+    },
     transcode::by_lease,
 };
 use autoradio_process::backoff::jittered;
@@ -129,6 +133,9 @@ async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newc
         return over;
     }
     let holder = present.origin.node;
+    if holder != me && outlives_restart(&present.origin, newcomer) && is_restarting(&ctx.raft, holder) {
+        return Decision::Busy;
+    }
     // A node that slept while it asked has not been left without an answer for so long.
     let (clock, asked_ms) = (ctx.on_air.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let began = clock.now();
@@ -168,6 +175,13 @@ fn is_quiet(ctx: &Context, mount: &MountName, holder: &Origin, newcomer: &Origin
     let log = view.loads.get(&holder.node).and_then(|heard| heard.load.mounts.get(mount));
     let is_rival = !may_be_back(holder, newcomer) && !newcomer.is_fallback();
     is_rival && log.is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
+}
+
+fn is_restarting(raft: &RaftHandle, node: NodeId) -> bool {
+    let turn = raft.read(|machine| machine.range(&RangeRequest { key: RESTART_KEY.into(), ..RangeRequest::default() }));
+    turn.ok()
+        .zip(raft.catalog().members.get(&node))
+        .is_some_and(|(turn, member)| turn.kvs.iter().any(|kv| kv.value == member.name))
 }
 
 async fn lease(ctx: &Context) -> Result<LeaseId, Refuse> {

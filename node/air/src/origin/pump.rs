@@ -102,6 +102,10 @@ impl Pump {
             Some((handle, held)) => Some(Writer::start(&claims, &live, handle, origin.clone(), held).await),
             None => None,
         };
+        if writer.is_some() {
+            // It would come back over newer ones, when this source returns after a stall.
+            let _stale = live.take_title(&origin.dj);
+        }
         let now = claims.context().on_air.clock().now();
         Self {
             epoch: writer.as_ref().map_or(0, Writer::epoch),

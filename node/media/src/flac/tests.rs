@@ -38,6 +38,12 @@ fn two_files_are_one_stream_however_they_come() {
     }
 }
 
+#[test]
+fn a_tag_at_a_files_end_does_not_cost_the_next_file() {
+    let cuts = cut(&mut FlacParser::default(), &[&flac(10), &b"TAG of a song"[..], &flac(10)].concat(), 50);
+    assert_eq!((cuts.iter().filter(|cut| cut.kind == FrameKind::Header).count(), cuts.len()), (2, 21));
+}
+
 proptest! {
     #[test]
     fn any_number_is_read_back(number in 0..1u64 << 31, shift in 0..31) {

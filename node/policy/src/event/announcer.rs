@@ -50,6 +50,13 @@ impl Announcer {
         if !is_ready(view, view.me) {
             return Vec::new();
         }
+        if self.origins.is_none() {
+            // The process before, or another node, has announced these.
+            let at_origin = |(mount, claim): (&MountName, &Claim)| {
+                Some((mount.clone(), view.loads.get(&claim.origin.node)?.load.mounts.get(mount)?.title.clone()))
+            };
+            self.titles = view.catalog.origins.iter().filter_map(at_origin).collect();
+        }
         let heard_ms = |id| view.loads.get(&id).map_or(0, |heard| now_ms.saturating_sub(heard.age_ms));
         let orphans = self.entrusted.extract_if(.., |it| !is_ready(view, it.to));
         let mut events: Vec<Event> = orphans.map(|it| it.event).collect();

@@ -27,6 +27,7 @@ fn decide(text: &str) -> String {
         }
         Route::Options => "options".into(),
         Route::Poke => "poke".into(),
+        Route::IcecastLogin => "icecast-login".into(),
         Route::Http => "http".into(),
         Route::Bad { status, .. } => format!("bad {status}"),
     }

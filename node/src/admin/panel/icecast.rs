@@ -86,6 +86,7 @@ async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<St
     let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
     let changed = mounts::change(&call.context.raft, asker, name, |mount| {
         mount.fallback = asked.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
+        crate::admin::files::check(&call.context.raft, mount)?;
         fallback::check(&call.view, name, mount)
     });
     changed.await?;

@@ -1,5 +1,7 @@
 //! Whom a panel speaks for: a mount, by its password, or a user of the cluster.
 
+use std::collections::BTreeSet;
+
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Access, Mount, MountName};
 use tonic::Status;
@@ -20,7 +22,7 @@ pub(super) struct Login {
 
 fn unknown() -> Status {
     Status::unauthenticated(
-        "You need to authenticate with the mount's password, or as an operator (radioctl user add, auth enable)",
+        "You need to authenticate with the mount's password (add mount= for an imported one), or as an operator (radioctl user add, auth enable)",
     )
 }
 
@@ -34,17 +36,21 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         return Err(no_source());
     }
     let (from, raft, mut slow) = (call.client.address, &call.context.raft, 0..SLOW_HASHES_MAX);
-    for (name, mount) in &asked {
-        if (user != mount.username && user != ADMIN)
-            || !(password::is_quick(&mount.password_hash) || slow.next().is_some())
-        {
+    let his = || asked.iter().filter(|(_, mount)| user == mount.username || user == ADMIN);
+    // Mounts that were imported with one password have one hash.
+    let mut tried = BTreeSet::new();
+    for (name, mount) in his() {
+        if !tried.insert(&mount.password_hash) || !(password::is_quick(&mount.password_hash) || slow.next().is_some()) {
             continue;
         }
         let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
             return Ok(Login {
                 asker: Asker::trusted(format!("panel of {name}"), from.to_string()),
-                mounts: vec![(*name).clone()],
+                mounts: his()
+                    .filter(|(_, other)| other.password_hash == mount.password_hash)
+                    .map(|(name, _)| (*name).clone())
+                    .collect(),
             });
         }
         tokio::task::coop::consume_budget().await;

@@ -56,7 +56,13 @@ impl Call {
     fn may_change(&self) -> Result<(), Status> {
         let is_from_a_page = match self.head.header("sec-fetch-site") {
             Some(site) => site != "none",
-            None => self.head.header("origin").or(self.head.header("referer")).is_some(),
+            // Over plain HTTP a browser need not say where the link was; but only browsers ask for an upgrade, or for languages.
+            None => {
+                let has = |name| self.head.header(name).is_some();
+                let is_browser = has("upgrade-insecure-requests")
+                    || (self.head.user_agent().starts_with("Mozilla/") && has("accept-language"));
+                has("origin") || has("referer") || (is_browser && has("authorization"))
+            }
         };
         match is_from_a_page || self.head.method == "HEAD" {
             true => Err(Status::permission_denied("nothing is changed by HEAD, or for a link on a web page")),

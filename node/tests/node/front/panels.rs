@@ -36,6 +36,9 @@ async fn a_panel_sees_and_steers_its_mount_at_all_nodes() {
     read_to(&mut stream, "never").await;
     page_says(here, &a, "/admin/killsource?mount=/a", "Source Removed").await;
     assert_eq!(read_to(&mut to_a, "never").await, "");
+    page_says(here, &a, "/admin/fallbacks?mount=/a&fallback=file:nope", "no file nope").await;
+    let browser = Mounted { login: format!("{}\r\nUpgrade-Insecure-Requests: 1", a.login) };
+    page_says(here, &browser, "/admin/killsource?mount=/a", "a link on a web page").await;
     page_says(here, &a, "/admin/fallbacks?mount=/a&fallback=/b", "Fallback configured").await;
     assert_eq!(here.raft.catalog().mounts.values().next().unwrap().fallback, ["/b".parse().unwrap()]);
     cluster.shutdown().await;

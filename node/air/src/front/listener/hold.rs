@@ -13,6 +13,8 @@ use crate::{
 
 /// For so long after a source has left, new listeners are let in to wait with the others: it may be on its way to another node.
 pub(super) const RETURN_LIMIT: Duration = Duration::from_secs(3);
+/// Icecast's time for a source that sends nothing.
+const HANGS_AFTER: Duration = Duration::from_secs(10);
 /// Listeners of a mount that has a fallback are held so long beyond the moment when that begins.
 const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
 
@@ -20,7 +22,7 @@ const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
 pub(super) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let ctx = front.context();
     let there = || {
-        has_source(ctx, mount)
+        (has_source(ctx, mount) && !hangs(ctx, mount, settings))
             || !settings.fallback.is_empty()
             // It is fetched when somebody comes, or about to be.
             || settings.relay.is_some()
@@ -32,6 +34,18 @@ pub(super) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount,
         front.catch_up().await;
     }
     there()
+}
+
+/// Whether the source's node says that nothing comes, and none came here for long: who joined would hear old sound, then nothing,
+/// and not try his next URL. Lossless silence looks so too.
+fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
+    let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
+    let at_origin = catalog.origins.get(mount).and_then(|claim| {
+        view.loads.get(&claim.origin.node)?.load.mounts.get(mount).filter(|log| log.epoch == claim.epoch)
+    });
+    settings.source_timeout_ms.is_none()
+        && at_origin.is_some_and(|log| !log.live && !log.codec.contains("flac"))
+        && ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent >= HANGS_AFTER)
 }
 
 /// Whether somebody holds the mount whose frames may not be in this node's log yet.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::MountName;
-use autoradio_media::Container;
+use autoradio_media::{Change, Container};
 use bytes::Buf;
 use tokio::time::timeout;
 
@@ -28,7 +28,10 @@ impl Progress {
         let joined = timeout(JOIN_LIMIT, listening.join(Duration::ZERO, may_be_old)).await;
         let Joined { mut burst, start: (chain, header_bytes), number } =
             joined.map_err(|_| Ended::NoSource)?.ok_or(Ended::Deleted)?;
-        if chain.setup != self.chain.setup || !Container::same_stream(&burst.content_type, &self.content_type) {
+        let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);
+        if (chain.setup != self.chain.setup && !follows)
+            || !Container::same_stream(&burst.content_type, &self.content_type)
+        {
             return Err(Ended::Other);
         }
         match (chain == self.chain, Container::of_mime(&self.content_type)) {

@@ -52,7 +52,11 @@ impl Pump {
             saved;
         let fresh = Self::start(claims, live, seat, (origin, login), None).await;
         let mut pump = Self { epoch, detector, parser, header, title, joins, icy, codec, ..fresh };
-        if is_on_air && let Some(writer) = pump.claim_again().await {
+        let catalog = pump.claims.context().raft.catalog();
+        // Between the two processes: its next epoch would be beyond the kick.
+        if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch >= epoch) {
+            pump.seat.stop.cancel();
+        } else if is_on_air && let Some(writer) = pump.claim_again().await {
             pump.go_on_with(writer, splicer);
         }
         pump.junk = super::Junk::after(pump.skipped_bytes());
