@@ -122,7 +122,7 @@ fn each_wrong_option_says_what_would_be_right() {
     insta::assert_snapshot!(error("--initial-cluster=a=http://a:1,a=http://b:1"), @r#"--initial-cluster "a=http://b:1": each name and each URL may be given once"#);
     insta::assert_snapshot!(error("--name=a b"), @r#"--name "a b": use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS"#);
     insta::assert_snapshot!(error("--domain=a..b"), @r#"--domain "a..b": give a domain name, as radio.example.com"#);
-    assert!(error("--enable-icecast-proxy=false --icecast off").contains("leave it out"));
+    assert!(config(&["--enable-icecast-proxy=false", "--icecast=off"]).unwrap_err().contains("leave it out"));
     assert!(error("--max-clients=many").contains("max-clients"));
     assert!(config(&["--name=x", "--initial-cluster=a=http://a:1"]).unwrap_err().contains("not in --initial-cluster"));
 }

@@ -74,6 +74,7 @@ fn request(cluster_id: u64, token: &JoinToken, key: &rcgen::KeyPair, exporter: &
         public_key: public_key.to_vec().into(),
         key_proof: sign_key(key, &proof).expect("keys sign").into(),
         token: token.id(),
+        level: autoradio_machine::Level::KNOWN.number(),
         ..JoinRequest::default()
     }
 }
@@ -127,7 +128,12 @@ async fn without_a_certificate_nothing_but_joining_is_answered() {
     }
     // Asking to join without a token says how to get one.
     let peer_urls = vec!["https://127.0.0.1:9".to_owned()];
-    let bare = JoinRequest { name: "n1".into(), peer_urls, ..JoinRequest::default() };
+    let bare = JoinRequest {
+        name: "n1".into(),
+        peer_urls,
+        level: autoradio_machine::Level::KNOWN.number(),
+        ..JoinRequest::default()
+    };
     let refused = JoinClient::new(channel).join(bare).await.unwrap_err();
     assert!(refused.message().contains("radioctl token create"), "{refused}");
     node.stop().await;

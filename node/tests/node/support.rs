@@ -20,10 +20,16 @@ use tokio::time::Instant;
 /// How long anything is waited for: far more than it takes on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
-/// A free port on 127.0.0.1. It is free again when this returns: take it soon.
+/// A free port on 127.0.0.1 that stays this process's, also while nothing listens there: it is below those that the system hands
+/// out, and tests tell each other of it by a socket's name.
 pub(crate) fn free_addr() -> SocketAddr {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has free ports");
-    listener.local_addr().expect("a bound socket has an address")
+    use std::os::{linux::net::SocketAddrExt, unix::net as unix};
+    let reserve = |port: u16| {
+        let name = unix::SocketAddr::from_abstract_name(format!("autoradio-test-port-{port}")).ok()?;
+        std::mem::forget(unix::UnixDatagram::bind_addr(&name).ok()?);
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()?.local_addr().ok()
+    };
+    (20_000..32_000).skip(std::process::id() as usize * 37 % 10_000).find_map(reserve).expect("loopback has free ports")
 }
 
 /// A node's configuration with its data below `dir`.

@@ -224,7 +224,8 @@ impl JoinService {
     /// Tells a node so whose version does not know what the members do.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
         let (level, knows) = (self.raft.read(Machine::level), Level::of(request.level));
-        if knows >= level {
+        // Without a name it is a probe, which must be refused for that: else who asks takes this for no cluster, and founds one.
+        if knows >= level || request.name.is_empty() {
             return Ok(());
         }
         let theirs = if request.version.is_empty() { "that asks" } else { &request.version };
