@@ -212,7 +212,11 @@ beside_servers() {
     run 1 '! autoradio-node init' 'systemctl disable --now nginx'
     run 1 'systemctl disable --now nginx'
     follow docs/operations.md 'Share a machine'
+    run 1 'cd /etc/autoradio && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout key -out cert \
+        -subj /CN=host1 -addext subjectAltName=IP:192.0.2.1 && chgrp autoradio key && chmod 640 key'
+    run 1 'printf "AUTORADIO_HTTPS_%s_FILE=/etc/autoradio/%s\n" CERT cert KEY key >>/etc/default/autoradio'
     run 1 'autoradio-node init --domain radio.example.org'
+    await 1 'curl -fsS --max-time 30 --cacert /etc/autoradio/cert https://192.0.2.1/healthz'
     await you 'dig +short @host1 radio.example.org' '^192.0.2.1$'
 }
 
