@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Container, FrameKind, MountLog, Position,
     adts::Adts,
+    mp3::MpegAudio,
     ogg::{Codec, streams},
     sync::{Codec as _, Found},
     webm::setup::Setup,
@@ -17,8 +18,10 @@ use crate::{
 pub enum Change {
     /// Other settings of the same codec, such as Vorbis' codebooks.
     Setup,
-    /// Another sample rate or number of channels, in Ogg and AAC.
+    /// Another sample rate or number of channels, in Ogg.
     Format,
+    /// Another sample rate in MP3 or AAC, or number of channels in AAC: the frames themselves say so.
+    Frames,
     /// Another codec in Ogg, or anything in WebM and FLAC, of which a stream has one header.
     Stream,
 }
@@ -48,18 +51,19 @@ impl Change {
         }
     }
 
-    /// Between two frames of AAC, each of which says its format. HE-AAC says half of its rate.
-    pub(crate) fn between_adts(before: &[u8], after: &[u8]) -> Option<Self> {
-        (adts_format(before)? != adts_format(after)?).then_some(Self::Format)
+    /// Between two frames of MP3 or AAC. HE-AAC says half of its rate.
+    pub(crate) fn between_frames(container: Container, before: &[u8], after: &[u8]) -> Option<Self> {
+        (frame_format(container, before)? != frame_format(container, after)?).then_some(Self::Frames)
     }
 }
 
-/// Sample rate and channels of a frame of AAC.
-fn adts_format(frame: &[u8]) -> Option<(u32, u8)> {
-    match Adts::header(frame) {
-        Found::Header(header) => Some((header.rate_hz, header.channels)),
-        Found::NeedMore | Found::Nothing => None,
-    }
+/// A frame's sample rate, and in AAC its channels.
+fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
+    let is_aac = container == Container::Adts;
+    let Found::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
+        return None;
+    };
+    Some((header.rate_hz, if is_aac { header.channels } else { 0 }))
 }
 
 /// What a decoder was set up with, in a few bytes: for listeners that leave out a part of a stream, and its changes with it.
@@ -90,10 +94,10 @@ impl Chain {
                 &sounds(&header.data).into_iter().filter_map(|sound| sound.setup).flatten().collect::<Vec<_>>(),
             ),
             (Some(header), _) => CRC.checksum(&header.data),
-            (None, Container::Adts) => {
+            (None, Container::Mp3 | Container::Adts) => {
                 let frame = log.frames().rfind(|frame| frame.position <= position && frame.kind == FrameKind::Join);
                 frame
-                    .and_then(|frame| adts_format(&frame.data))
+                    .and_then(|frame| frame_format(container, &frame.data))
                     .map_or(0, |(rate, channels)| rate << 8 | u32::from(channels))
             }
             (None, _) => 0,

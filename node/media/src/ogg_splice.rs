@@ -2,7 +2,8 @@
 //!
 //! Where each stream's setup is the same, the second headers are left out; serial, page sequence and granule position
 //! run on, and decoders notice nothing. A chain that only brings other comments within an epoch is passed on, for it
-//! is how players learn of a title. No page ends a stream: a live one has no end, and a BOS page begins a new chain.
+//! is how players learn of a title. A source's last page does not end its stream, which may be continued; an empty page does,
+//! once such a chain follows. VLC shows no title without that page, and is silent after it unless time begins at 0 again.
 
 mod lane;
 #[cfg(test)]
@@ -35,6 +36,9 @@ pub(crate) struct OggSplice {
     used: VecDeque<u32>,
     /// Whether a chain that only brings other comments within the epoch is passed on.
     titles: bool,
+    /// Whether the log ends with the end of a stream: its origin died before the next headers.
+    #[serde(default)]
+    has_ended: bool,
     /// The title that listeners have in the chain in force.
     title: String,
     /// One that came from outside, until the next place where a chain can begin.
@@ -50,7 +54,9 @@ impl OggSplice {
         for stream in headers.chain(header.iter()).flat_map(|frame| streams(&frame.data)) {
             splice.remember(stream.serial);
         }
-        if let Some(header) = header.filter(|_| joint == Joint::Continued) {
+        splice.has_ended =
+            log.frames().next_back().is_some_and(|last| last.kind == FrameKind::Continue && is_last_page(&last.data));
+        if let Some(header) = header.filter(|_| joint == Joint::Continued && !splice.has_ended) {
             let streams = streams(&header.data);
             splice.title = streams.iter().find_map(Stream::title).unwrap_or_default();
             splice.lanes = streams.into_iter().map(Lane::in_log).collect();
@@ -71,6 +77,7 @@ impl OggSplice {
             lanes: Vec::new(),
             used: VecDeque::new(),
             titles: false,
+            has_ended: false,
             title: String::new(),
             next_title: None,
         }
@@ -81,16 +88,17 @@ impl OggSplice {
         self.next_title = Some(on_one_line(title));
     }
 
-    /// The headers of that chain, if one is due.
-    fn retitle(&mut self) -> Option<Cut> {
+    /// The end of the chain in force and the headers of that one, if it is due.
+    fn retitle(&mut self) -> Option<Vec<Cut>> {
         let title = self.next_title.take().filter(|title| *title != self.title)?;
         let sounds: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
         let [only] = sounds[..] else { return None };
         let serial = self.fresh(self.lanes[only].serial_out);
+        let end = self.lanes[only].last_page();
         let pages = self.lanes[only].retitle(&title, serial)?;
         self.remember(serial);
         self.title = title;
-        Some(Cut { kind: FrameKind::Header, duration_us: 0, data: joined(pages) })
+        Some(end.into_iter().chain([Cut { kind: FrameKind::Header, duration_us: 0, data: joined(pages) }]).collect())
     }
 
     fn remember(&mut self, serial: u32) {
@@ -114,20 +122,22 @@ impl OggSplice {
         self.joint
     }
 
-    /// The frames that a cut becomes: one, none for headers that are left out, two where a title begins a chain.
+    /// The frames that a cut becomes: one, none for headers that are left out, more where a title begins a chain.
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
         match cut.kind {
-            FrameKind::Header => self.header(cut).into_iter().collect(),
+            FrameKind::Header => self.header(cut),
+            // Another splicer's.
+            FrameKind::Continue if is_last_page(&cut.data) => Vec::new(),
             FrameKind::Join | FrameKind::Continue => {
                 let header = if cut.kind == FrameKind::Join { self.retitle() } else { None };
                 let data = self.rewrite(cut.data);
-                header.into_iter().chain([Cut { data, ..cut }]).collect()
+                header.into_iter().flatten().chain([Cut { data, ..cut }]).collect()
             }
             FrameKind::Title => vec![cut],
         }
     }
 
-    fn header(&mut self, cut: Cut) -> Option<Cut> {
+    fn header(&mut self, cut: Cut) -> Vec<Cut> {
         let new = streams(&cut.data);
         // Between epochs another comment is the encoder's business; within one it is a title.
         let first = self.joint.is_none();
@@ -139,8 +149,10 @@ impl OggSplice {
         });
         if let Some(lanes) = matched {
             self.lanes = lanes;
-            return None;
+            return Vec::new();
         }
+        let end = self.matched(&new, false).filter(|_| new.len() == 1).and_then(|lanes| lanes.first()?.last_page());
+        let from_zero = end.is_some() || std::mem::take(&mut self.has_ended);
         self.lanes.clear();
         self.title = new.iter().find_map(Stream::title).unwrap_or_default();
         for stream in new {
@@ -148,12 +160,10 @@ impl OggSplice {
             self.remember(serial);
             self.lanes.push(Lane::begin(stream, serial));
         }
+        self.lanes.iter_mut().filter(|_| from_zero).for_each(Lane::restart_time);
         // Players stumble over a chain without sound: a title that is waiting takes the place of these headers' comments.
-        if let Some(header) = self.retitle() {
-            return Some(header);
-        }
-        let data = self.rewrite_header(cut.data);
-        Some(Cut { data, ..cut })
+        let header = self.retitle().unwrap_or_else(|| vec![Cut { data: self.rewrite_header(cut.data), ..cut }]);
+        end.into_iter().chain(header).collect()
     }
 
     /// The lanes in force, each with the new stream that goes on in it; `None` where the two chains are not alike.
@@ -198,6 +208,10 @@ impl OggSplice {
         };
         joined(pages.into_iter().map(page).collect())
     }
+}
+
+fn is_last_page(data: &Bytes) -> bool {
+    Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.pieces().is_empty())
 }
 
 fn joined(mut parts: Vec<Bytes>) -> Bytes {

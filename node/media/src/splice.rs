@@ -101,6 +101,11 @@ impl Splicer {
         if let Codec::Ogg(splice) = &mut self.codec {
             splice.set_title(Title::decode(title).text);
         }
+        self.title_without_chain(title)
+    }
+
+    /// A title as the next frame, and nothing that a decoder would notice.
+    pub fn title_without_chain(&mut self, title: &str) -> Frame {
         self.number(FrameKind::Title, 0, Bytes::copy_from_slice(start_of(title, TITLE_BYTES_MAX).as_bytes()))
     }
 

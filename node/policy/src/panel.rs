@@ -15,6 +15,8 @@ use crate::{
 
 /// The MIME type of the pages in XML.
 pub const XML: &str = "text/xml; charset=utf-8";
+/// The name that many panels log in with, whatever they are told.
+pub const ADMIN: &str = "admin";
 /// What the server calls itself.
 const SERVER_ID: &str = concat!("autoradio ", env!("CARGO_PKG_VERSION"));
 

@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Mount, MountName};
-use autoradio_media::{Chain, Container, MountLog, icy::IcyInserter};
+use autoradio_media::{Chain, Container, Format, MountLog, icy::IcyInserter};
 use autoradio_policy::answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
+use autoradio_policy::head::RequestHead;
 use autoradio_process::connection_limits::Share;
 use bytes::{Bytes, BytesMut};
 use prometheus_client::metrics::gauge::Gauge;
@@ -173,18 +174,12 @@ async fn begin(
         }
     };
     let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RETURN_LIMIT) };
-    let (burst, burst_bytes) = burst_of(&settings, is_transcoder);
     if !is_heard(front, mount, &settings, hold).await {
         request.refuse(&Refuse::SilentMount).await?;
         return Ok(None);
     }
-    let player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
-    let mut listening =
-        ctx.on_air.listen(mount, &ctx.raft.catalog()).with_one_chain(player.one_chain).with_burst_bytes(burst_bytes);
-    if player.is_probe {
-        listening = listening.as_probe();
-    }
-    let joined = timeout(JOIN_LIMIT, listening.join(burst, may_be_old(ctx, mount))).await.ok().flatten();
+    let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
+    let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, is_transcoder).await;
     // What is of no known codec may be anything, for a transcoder also a list of what it would fetch.
     let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
@@ -208,6 +203,30 @@ async fn begin(
     Ok(Some(Box::new(Listener { stream, listening, progress, is_transcoder, _counted: counted, _place: place })))
 }
 
+/// Its place at the mount, and what it begins with if that comes in time.
+async fn join(
+    ctx: &Context,
+    (mount, settings): (&MountName, &Mount),
+    head: &RequestHead,
+    player: &mut Player,
+    is_transcoder: bool,
+) -> (Listening, Option<Joined>) {
+    let (burst, burst_bytes) = burst_of(settings, is_transcoder);
+    let listening = ctx.on_air.listen(mount, &ctx.raft.catalog());
+    let mut listening = if player.is_probe { listening.as_probe() } else { listening };
+    let format = || ctx.on_air.get(mount)?.with_log(Format::of);
+    let codec = || format().map(|format| format.describe()).unwrap_or_default();
+    loop {
+        listening = listening.with_one_chain(player.one_chain).with_burst_bytes(burst_bytes);
+        let joined = timeout(JOIN_LIMIT, listening.join(burst, may_be_old(ctx, mount))).await.ok().flatten();
+        // Only now the codec is known.
+        if joined.is_none() || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {
+            return (listening, joined);
+        }
+        player.one_chain = true;
+    }
+}
+
 /// What a listener gets at once at least, in time and in bytes.
 fn burst_of(mount: &Mount, is_transcoder: bool) -> (Duration, usize) {
     match is_transcoder {
@@ -224,8 +243,11 @@ struct Head {
 fn head_of(ctx: &Context, request: &Request, mount: &Mount, name: &MountName, content_type: &str) -> Head {
     let icy_metadata = Container::of_mime(content_type).takes_icy() && request.head.wants_icy_metadata();
     let catalog = ctx.raft.catalog();
-    let nothing = BTreeMap::new();
-    let ice = catalog.origins.get(name).map_or(&nothing, |claim| &claim.origin.ice);
+    let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
+    if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
+        // VLC asks for titles only where a stream has a name.
+        ice.insert("name".into(), name.to_string());
+    }
     let date = date::now();
     let bitrate_bits_per_s = ctx.on_air.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
     let bytes =

@@ -67,7 +67,12 @@ pub(super) async fn serve(
         // The node carries titles itself: a transcoder has but those that it finds in the sound.
         return request.answer(&metadata(METADATA_TAKEN, &date::now())).await;
     }
-    let right = match password {
+    // Panels send titles under Icecast's name for its administrator.
+    let as_admin = request
+        .head
+        .basic_auth()
+        .filter(|(user, _)| user == panel::ADMIN && *user != settings.username && !settings.djs.contains_key(user));
+    let right = match password.or(as_admin.as_ref().map(|(_, password)| password.as_str())) {
         Some(password) => front.password_right(mount, &settings, password, request.from).await.map(|()| None),
         None => front.authorized(mount, &settings, &request).await.map(|sender| Some(sender.dj)),
     };

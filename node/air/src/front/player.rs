@@ -19,14 +19,18 @@ pub(super) struct Player {
     one_setup: bool,
     /// It ends with an error where the format changes, or falls silent.
     one_format: bool,
+    /// The same where MP3 or AAC do.
+    #[serde(default)]
+    one_rate: bool,
     /// Apple's players ask for two bytes, and then for the stream over another connection, while the first one loads on: one person
     /// was two listeners. (Answered with those two bytes, phones ask for no titles the second time.)
     pub(super) is_probe: bool,
 }
 
 impl Player {
-    /// A transcoder of this node: it connects again at once, and is no person.
-    pub(super) const TRANSCODER: Self = Self { one_chain: false, one_setup: true, one_format: true, is_probe: true };
+    /// A transcoder of this node: it connects again at once, is no person, and needs no titles.
+    pub(super) const TRANSCODER: Self =
+        Self { one_chain: true, one_rate: false, one_setup: true, one_format: true, is_probe: true };
 
     /// The one that asks, at a mount for which it may be set whether Ogg is sent as a `chain`.
     pub(super) fn of(head: &RequestHead, chain: Option<bool>) -> Self {
@@ -37,21 +41,29 @@ impl Player {
             Some(destination) => destination != "empty",
             None => agent.starts_with("Mozilla/"),
         };
-        let asked = match head.parameter("chain") {
-            Some("1" | "true" | "yes" | "on") => Some(true),
-            Some("0" | "false" | "no" | "off") => Some(false),
-            _ => None,
-        };
         let range_end = head.header("range").and_then(|range| range.strip_prefix("bytes=0-")?.parse::<u64>().ok());
         // A page hears of the end, and connects again.
         let is_lost = is_browser || lavf.is_some_and(|version| version > LAVF_FOLLOWS);
         Self {
-            one_chain: !asked.or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
+            one_chain: !asked_chain(head).or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
             // mpv does not say whose libavformat it has. Noise is worse than an end, after which it plays the list's next entry.
-            one_setup: is_lost || agent.starts_with("libmpv") || agent.starts_with("mpv"),
+            one_setup: is_lost || ["mpv", "VLC/", "MPlayer"].iter().any(|name| agent.contains(name)),
             one_format: is_lost || agent.contains("VLC/"),
+            one_rate: is_browser || agent.contains("VLC/"),
             is_probe: head.method == "HEAD" || range_end.is_some_and(|end| end <= PROBE_BYTES_MAX),
         }
+    }
+
+    /// Whether it is better off with one chain in this codec (`ogg opus …`), unless that was decided: mplayer ends at the second stream of
+    /// all but Vorbis, and libavformat hands FLAC's headers to the decoder, and shows no title for it.
+    pub(super) fn stumbles(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
+        let is = |name| head.user_agent().starts_with(name);
+        let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));
+        asked_chain(head).or(chain).is_none()
+            && match is("MPlayer") {
+                true => is_one_of(&["ogg opus", "ogg flac"]),
+                false => (is("Lavf/") || is("libmpv") || is("mpv")) && is_one_of(&["ogg flac"]),
+            }
     }
 
     /// Whether it plays on after such a change.
@@ -59,8 +71,18 @@ impl Player {
         match change {
             Change::Setup => !self.one_setup,
             Change::Format => !self.one_format,
+            Change::Frames => !self.one_rate,
             Change::Stream => false,
         }
+    }
+}
+
+/// What `?chain=` says.
+fn asked_chain(head: &RequestHead) -> Option<bool> {
+    match head.parameter("chain")? {
+        "1" | "true" | "yes" | "on" => Some(true),
+        "0" | "false" | "no" | "off" => Some(false),
+        _ => None,
     }
 }
 
@@ -95,7 +117,7 @@ mod tests {
             ("Lavf/59.27.100", [true, true, false]),
             ("Lavf/63.1.102", [false, false, false]),
             ("libmpv", [false, true, false]),
-            ("VLC/3.0.18 LibVLC/3.0.18", [true, false, false]),
+            ("VLC/3.0.18 LibVLC/3.0.18", [false, false, false]),
             ("Mozilla/5.0 (X11; Linux x86_64)", [false, false, false]),
             ("", [true, true, false]),
         ] {

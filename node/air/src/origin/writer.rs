@@ -107,7 +107,9 @@ impl Writer {
     pub(crate) fn title(&mut self, title: &str) {
         match &mut self.splicer {
             Some(splicer) => {
-                let frame = splicer.title(title);
+                // A fallback is to come and go unnoticed, and VLC pauses where an Ogg chain begins.
+                let frame =
+                    if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
                 self.put(vec![frame]);
             }
             None => self.first_title = Some(title.to_owned()),

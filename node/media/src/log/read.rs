@@ -98,18 +98,18 @@ impl MountLog {
         self.header.clone()
     }
 
-    /// What becomes another one with this frame, for who listens already: where a chain begins, and in AAC anywhere.
+    /// What becomes another one with this frame, for who listens already: where a chain begins, and in MP3 and AAC anywhere.
     #[must_use]
     pub fn change(&self, frame: &Frame) -> Option<Change> {
-        if frame.kind == FrameKind::Join && self.container(frame.position.epoch) == Some(Container::Adts) {
+        let container = self.container(frame.position.epoch)?;
+        if frame.kind == FrameKind::Join && matches!(container, Container::Mp3 | Container::Adts) {
             let at = self.frames.partition_point(|other| other.position < frame.position);
             let before = self.frames.range(..at).rfind(|before| before.kind != FrameKind::Title)?;
-            return Change::between_adts(&before.data, &frame.data);
+            return Change::between_frames(container, &before.data, &frame.data);
         }
         if frame.kind != FrameKind::Header {
             return None;
         }
-        let container = self.container(frame.position.epoch)?;
         let at = self.frames.partition_point(|other| other.position < frame.position);
         let before = match at.checked_sub(1).and_then(|before| self.frames.get(before)) {
             Some(before) if self.container(before.position.epoch) == Some(container) => {

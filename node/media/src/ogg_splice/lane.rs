@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::ogg::{Codec, Marks, Page, Stream, packet_heads};
+use crate::{
+    Cut, FrameKind,
+    ogg::{Codec, Marks, Page, Stream, packet_heads},
+};
 
 /// One logical stream, as it comes in and as it goes out.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -83,11 +86,23 @@ impl Lane {
         }
     }
 
-    /// Goes on as a new stream with this title; gives its header pages. Its time runs on.
+    /// Goes on as a new stream with this title; gives its header pages.
     pub(super) fn retitle(&mut self, title: &str, serial_out: u32) -> Option<Vec<Bytes>> {
         let pages = self.stream.retitled(title, serial_out)?;
         (self.serial_out, self.sequence_offset, self.next_sequence) = (serial_out, None, pages.len() as u32);
+        self.restart_time();
         Some(pages)
+    }
+
+    /// Has the next page's sound begin at 0.
+    pub(super) fn restart_time(&mut self) {
+        (self.end, self.last_block, self.offset, self.start) = (None, None, None, None);
+    }
+
+    /// An empty page that ends the stream, if it had sound.
+    pub(super) fn last_page(&self) -> Option<Cut> {
+        let page = Page::of(self.end?, self.serial_out, self.next_sequence, &[]);
+        Some(Cut { kind: FrameKind::Continue, duration_us: 0, data: page.with(Marks { eos: true, ..page.marks }) })
     }
 
     fn end_units(&self) -> i64 {

@@ -54,7 +54,7 @@ fn a_title_within_an_epoch_begins_a_chain_and_the_same_one_does_not() {
     let (joint, frames) = epoch(&mut log, &data, 0);
     let kinds: Vec<_> = frames.iter().map(|frame| frame.kind == FrameKind::Header).collect();
     assert_eq!(joint, Some(Joint::First));
-    assert_eq!(kinds, [true, false, false, false, false, true, false, false]);
+    assert_eq!(kinds, [true, false, false, false, false, false, true, false, false]);
 }
 
 #[test]

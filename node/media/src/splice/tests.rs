@@ -80,5 +80,6 @@ fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
     assert_eq!(titles, ["Own", "Fresh"]);
     let marks = frames.iter().flat_map(|frame| pages(&frame.data)).map(|page| page.marks);
     let marks: Vec<_> = marks.map(|marks| (marks.serial, marks.sequence, marks.granule)).collect();
-    assert_eq!(marks[2..], [(7, 2, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 9_600), (8, 3, 14_400)]);
+    assert_eq!(marks[2..], [(7, 2, 4_800), (7, 3, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 4_800), (8, 3, 9_600)]);
+    assert!(pages(&frames[2].data)[0].marks.eos);
 }

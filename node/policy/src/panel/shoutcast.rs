@@ -37,6 +37,8 @@ fn listener_fields(listener: &Listener) -> Fields {
         ("hostname", listener.ip.as_str().into()),
         ("useragent", listener.user_agent.as_str().into()),
         ("connecttime", listener.connected_s.into()),
+        // What a proxy says is in `hostname` already; AzuraCast wants the field.
+        ("xff", "".into()),
         ("uid", listener.id.to_string().into()),
     ]
 }
@@ -76,6 +78,7 @@ pub fn json(station: &Station<'_>, listeners: Option<&[Listener]>) -> Value {
 pub fn seven(station: &Station<'_>) -> String {
     let (current, status) = (station.status.listeners, u8::from(station.origin.is_some()));
     let (Station { peak, capacity, .. }, bitrate) = (station, station.bitrate_kbit_per_s());
-    let title = quick_xml::escape::partial_escape(station.title());
+    // Not `&`, which its readers would show as `&amp;`.
+    let title = station.title().replace('<', "&lt;");
     format!("<html><body>{current},{status},{peak},{capacity},{current},{bitrate},{title}</body></html>")
 }

@@ -117,6 +117,7 @@ fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result
 }
 
 fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
+    autoradio_policy::alias::check_sid(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
     relay::check_relay(&view.catalog, mount)?;
     transcode::check(&view.catalog, name, mount)

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Access, Mount, MountName};
+use autoradio_policy::panel::ADMIN;
 use tonic::Status;
 
 use super::{Call, no_source};
 use crate::admin::error::{from_raft, from_refusal};
 
-/// The name that many panels log in with, whatever they are told.
-const ADMIN: &str = "admin";
 /// Where no mount is named, so many hashes that take their time are tried: nobody can have a thousand checked by one request.
 const SLOW_HASHES_MAX: usize = 2;
 

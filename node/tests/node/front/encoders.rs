@@ -78,15 +78,18 @@ async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
     sender.write_all(&OPUS[..pages[2]]).await.unwrap();
     let (mut player, head) = listener(context, "/live", "").await;
     assert!(head.contains("Content-Type: application/ogg"), "{head}");
-    let (mut browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
+    let (browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
+    let (mplayer, _) = listener(context, "/live", "User-Agent: MPlayer 1.5\r\n").await;
     ask_as(context, &mounted, &format!("{TITLE}&song=Fresh")).await;
     is_titled(context, "", "Fresh").await;
     sender.write_all(&OPUS[pages[2]..pages[4]]).await.unwrap();
     assert_eq!(read_to(&mut player, "TITLE=Fresh").await.matches("OpusHead").count(), 2);
-    let mut heard = vec![0; pages[4]];
-    timeout(LIMIT, browser.read_exact(&mut heard)).await.unwrap().unwrap();
-    assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
-    assert!(heard.ends_with(&OPUS[pages[4] - 10..pages[4]]));
+    for mut stream in [browser, mplayer] {
+        let mut heard = vec![0; pages[4]];
+        timeout(LIMIT, stream.read_exact(&mut heard)).await.unwrap().unwrap();
+        assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
+        assert!(heard.ends_with(&OPUS[pages[4] - 10..pages[4]]));
+    }
     cluster.shutdown().await;
 }
 

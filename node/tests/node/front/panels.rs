@@ -22,7 +22,7 @@ async fn a_panel_sees_and_steers_its_mount_at_all_nodes() {
         ("/admin/listclients?mount=/a", "<IP>127.0.0.1</IP><UserAgent>&lt;Test&gt;</UserAgent>"),
         ("/admin.cgi?mode=viewxml", "<LISTENER><HOSTNAME>127.0.0.1</HOSTNAME>"),
         ("/stats?sid=1", "<CURRENTLISTENERS>1</CURRENTLISTENERS>"),
-        ("/7.html", "<body>1,1,1,2000,1,128,R&amp;B</body>"),
+        ("/7.html", "<body>1,1,1,2000,1,128,R&B</body>"),
         ("/currentsong", "\r\n\r\nR&B"),
         ("/admin/moveclients?mount=/a&destination=/b", "Clients moved"),
     ] {

@@ -10,7 +10,14 @@ async fn probes_are_no_listeners_and_old_links_play() {
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(&mp3("a").repeat(50)).await.unwrap();
     let (_probe, head) = listener(context, "/live", "Range: bytes=0-1\r\nIcy-MetaData: 1\r\n").await;
-    for line in [" 200 OK", "Accept-Ranges: none", "icy-br: 128", "icy-metaint: ", "Access-Control-Expose-Headers"] {
+    for line in [
+        " 200 OK",
+        "Accept-Ranges: none",
+        "icy-br: 128",
+        "icy-name: /live",
+        "icy-metaint: ",
+        "Access-Control-Expose-Headers",
+    ] {
         assert!(head.contains(line), "{line} in {head}");
     }
     let _person = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
