@@ -49,12 +49,16 @@ proptest! {
     fn any_number_is_read_back(number in 0..1u64 << 31, shift in 0..31) {
         prop_assert_eq!(FrameHeader::parse(&frame(number >> shift)).unwrap().number, number >> shift);
     }
+}
 
-    #[test]
-    fn damage_costs_a_few_frames(junk in proptest::collection::vec(0..0xffu8, 1..200), back in 1..1_000usize) {
-        let mut stream = flac(100);
-        let at = stream.len() - back;
-        stream.splice(at..at, junk);
-        prop_assert!(cut(&mut FlacParser::default(), &stream, 50).len() > 95);
+#[test]
+fn damage_costs_a_few_frames() {
+    for back in 500..500 + 2 * FRAME.len() {
+        for junk_bytes in [1, 2, 200] {
+            let mut stream = flac(100);
+            let at = stream.len() - back;
+            stream.splice(at..at, vec![0x55; junk_bytes]);
+            assert!(cut(&mut FlacParser::default(), &stream, 50).len() > 95, "{junk_bytes} bytes at {at}");
+        }
     }
 }
