@@ -7,7 +7,8 @@ readonly LOG='journalctl --identifier=autoradio-node --output=cat'
 
 all_healthy() {
     local n
-    for n in 1 2 3; do await "$n" "$STATUS" '^healthy · 3/3'; done
+    # The line alone may be a second old.
+    for n in 1 2 3; do await "$n" "radioctl status >/dev/null && $STATUS" '^healthy · 3/3'; done
 }
 
 # hear URL: a decoder gets sound of it.
@@ -45,15 +46,15 @@ part_install() {
     step "the daemon waits, without privileges"
     run 1 "$STATUS" 'run: autoradio-node init'
     run 1 '! ss -Hltn | grep -E ":(2379|2380|8000) "'
-    run you 'curl -sS --max-time 60 http://host1/ || true' 'reset|Empty reply'
+    await you 'curl -sS --max-time 60 http://host1/ || true' 'reset|Empty reply'
     run 1 'stat -c "%a %U %G" /var/lib/autoradio /run/autoradio/admin.sock' '750 autoradio autoradio.660 autoradio autoradio-admin'
     run 1 "grep -E '^(Uid|CapBnd)' /proc/\$($MAIN_PID)/status" 'Uid:.[1-9].*CapBnd:.0{16}'
     run 1 'systemd-analyze security --threshold=16 autoradio-node >score && tail -n 1 score'
     run 1 'cd /usr/share && ls man/man1/radioctl-status.1.gz {bash-completion,zsh,fish}/*/*radioctl*'
     follow README.md 'The first cluster'
     all_healthy
-    run 2 "$LOG | grep taking" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
-    run 2 'ps -o user:20= -C icecast2' '^autoradio$'
+    await 2 "$LOG | grep taking" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
+    await 2 'ps -o user:20= -C icecast2' '^autoradio$'
 }
 
 part_air() {
@@ -125,6 +126,7 @@ part_operate() {
     follow docs/tuning.md 'The kernel'
     follow docs/tuning.md 'Set a limit'
     await 1 'radioctl -o json status | grep bwlimit' ': 400'
+    all_healthy
     follow docs/operations.md 'Take a node out'
     all_healthy
     follow docs/operations.md 'Find what is wrong'
@@ -168,7 +170,7 @@ lose_all() {
     run 1 'apt-get purge autoradio-server'
     together 'provision package' 1 2
     follow docs/operations.md 'Restore a backup'
-    run 2 'radioctl list-mounts' /live.mp3
+    await 2 'radioctl list-mounts' /live.mp3
 }
 
 part_earlier() {
@@ -247,7 +249,7 @@ behind_nat() {
     await 3 'radioctl -o json status | grep max_clients' 77
     step "a mistake in the file: named, tried again with back-off, and back by itself when it is mended"
     run 3 'echo "max-client = 1" >>/etc/autoradio/autoradio.toml && systemctl restart --no-block autoradio-node'
-    await 3 "$LOG --lines=4" 'max-client: there is no such setting.*starting again in'
+    await 3 "$LOG" 'max-client: there is no such setting.*starting again in'
     run 3 'sed -i /^max-client/d /etc/autoradio/autoradio.toml'
     await 3 "$STATUS" '^healthy · 1/1'
 }

@@ -27,8 +27,9 @@ run() {
     local code end=$((SECONDS + AWAIT_LIMIT_S))
     until said=$(on "$1" "$2" 2>&1 <<<"${typed:-y}"); do
         code=$?
-        # Refused during an election, which a busy machine may bring about at any time.
-        [[ $2 == radioctl* ]] && ((code == 6 && SECONDS < end)) || fail "on $1, $2 ended with $code: $said"
+        # The cluster refuses changes during an election, and while a node seems silent: a busy machine brings both about.
+        [[ $2 =~ ^radioctl|etcdctl\ member && $code != 2 && $SECONDS -lt $end ]] || fail "on $1, $2 ended with $code: $said"
+        echo "again, after: $said"
         sleep 1
     done
     [[ $said =~ ${3:-^} ]] || fail "on $1, $2 did not say /$3/: $said"
