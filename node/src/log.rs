@@ -26,7 +26,7 @@ use tracing_subscriber::{EnvFilter, filter::LevelFilter, fmt::MakeWriter};
 use crate::config::args::{LogFormat, Options};
 
 /// What other people's crates say matters when it goes wrong.
-const QUIET: &str = "h2=warn,hyper=warn,hickory_server=warn,sled=warn,tonic=warn,tower=warn";
+const QUIET: &str = "h2=warn,hyper=warn,sled=warn,tonic=warn,tower=warn";
 
 /// openraft says several times a second that a node cannot be reached. What an administrator needs of it this crate says
 /// itself, once ([`autoradio_policy::chronicle`]); the library is heard by who looks for a fault.

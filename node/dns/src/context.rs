@@ -16,6 +16,8 @@ pub struct Context {
     pub listen: Vec<SocketAddr>,
     /// Connections over TCP at a time, of all addresses together.
     pub connections: usize,
+    /// Answers a second over UDP for each network of clients; 0 for no limit.
+    pub rate_limit_per_s: u32,
     /// What it counts.
     pub metrics: Metrics,
 }

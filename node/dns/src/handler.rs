@@ -1,20 +1,27 @@
-//! From a DNS request to its response; the decision itself is a [`Zone`]'s.
+//! From any DNS request to its response, by hickory; the decision itself is a [`Zone`]'s.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use hickory_proto::{
-    op::{Edns, MessageType, Metadata, OpCode, ResponseCode},
+    op::{Edns, Message, Metadata, OpCode, ResponseCode},
     rr::{DNSClass, Name, Record, RecordType},
-    serialize::binary::BinDecoder,
-};
-use hickory_server::{
-    net::runtime::Time,
-    server::{Request, RequestHandler, ResponseHandler, ResponseInfo},
-    zone_handler::{MessageResponse, MessageResponseBuilder, Queries},
 };
 
+/// What every client takes over UDP.
+pub(super) const MIN_UDP_PAYLOAD: u16 = 512;
 /// The largest UDP answer: fits each path without fragments (DNS flag day 2020).
-const MAX_UDP_PAYLOAD: u16 = 1_232;
+pub(super) const MAX_UDP_PAYLOAD: u16 = 1_232;
+
+/// How much room there is for records. What does not fit is answered without any, and with TC=1: ask again over TCP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    /// The client has asked too much.
+    None,
+    /// As much as the client says that it takes.
+    Datagram,
+    /// Enough.
+    Stream,
+}
 
 /// What a zone says to one question.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -38,133 +45,66 @@ impl Reply {
     }
 }
 
-/// Who knows the answers.
-pub(super) trait Zone: Send + Sync + Unpin + 'static {
+/// Who knows the answers, of one moment.
+pub(super) trait Zone: Send + Sync + 'static {
     /// The answer to one question. `asked` is in the case that the client used; owner names keep it.
     fn reply(&self, asked: &Name, kind: RecordType, class: DNSClass) -> Reply;
+    /// All names that exist, the apex first.
+    fn names(&self) -> Vec<Name>;
 }
 
-/// hickory's face of a [`Zone`].
-#[derive(Debug)]
-pub(super) struct Handler<Z> {
-    zone: Z,
-}
-
-impl<Z: Zone> Handler<Z> {
-    pub(super) fn new(zone: Z) -> Self {
-        Self { zone }
-    }
-
-    fn decide(&self, request: &Request) -> Reply {
-        if request.metadata.op_code != OpCode::Query {
-            return Reply::error(ResponseCode::NotImp);
-        }
-        let [query] = request.queries.queries() else { return Reply::error(ResponseCode::FormErr) };
-        if request.version() > 0 {
-            return Reply::error(ResponseCode::BADVERS);
-        }
-        let asked = query.original();
-        let reply = || self.zone.reply(asked.name(), asked.query_type(), asked.query_class());
-        catch_unwind(AssertUnwindSafe(reply)).unwrap_or_else(|_| {
-            tracing::error!(name = %asked.name(), kind = %asked.query_type(), "a DNS answer panicked; this is a bug");
-            Reply::error(ResponseCode::ServFail)
-        })
+/// The bytes of the response to those of a request; `None` where there is none.
+pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<u8>> {
+    let &[id_high, id_low, flags, _, ref counts @ ..] = bytes.first_chunk::<12>()?;
+    // hickory reserves room for as many records as the header claims: one question is all that is meant, and few besides.
+    let request = matches!(counts, [0, 1, 0, _, 0, _, 0, _]).then(|| Message::from_vec(bytes).ok()).flatten();
+    let Some(request) = request else {
+        let (id, op_code) = (u16::from_be_bytes([id_high, id_low]), OpCode::from_u8((flags >> 3) & 0x0f));
+        return Message::error_msg(id, op_code, ResponseCode::FormErr).to_vec().ok();
+    };
+    let response = if room == Room::None { with_reply(&request, Reply::default()) } else { response(zone, &request) };
+    let whole =
+        response.to_vec().inspect_err(|error| tracing::debug!(%error, "a DNS answer could not be encoded")).ok()?;
+    match room {
+        Room::Stream => Some(whole),
+        Room::Datagram if whole.len() <= usize::from(response.max_payload()) => Some(whole),
+        Room::Datagram | Room::None => response.truncate().to_vec().ok(),
     }
 }
 
-#[async_trait::async_trait]
-impl<Z: Zone> RequestHandler for Handler<Z> {
-    async fn handle_request<R: ResponseHandler, T: Time>(
-        &self,
-        request: &Request,
-        mut response_handle: R,
-    ) -> ResponseInfo {
-        let reply = self.decide(request);
-        let mut metadata = Metadata::response_from_request(&request.metadata);
-        metadata.response_code = reply.code;
-        metadata.authoritative = reply.authoritative;
-        metadata.recursion_available = false;
-        let edns = request.edns.as_ref().map(|theirs| {
-            let mut ours = Edns::new();
-            // hickory truncates at what it finds here, so it must not be more than the client takes either.
-            ours.set_max_payload(theirs.max_payload().clamp(512, MAX_UDP_PAYLOAD)).set_version(0);
-            ours.set_dnssec_ok(theirs.flags().dnssec_ok);
-            ours
-        });
-        // A wrong number of questions is not repeated: the count is what was wrong.
-        let none = no_queries();
-        let queries = if request.queries.len() == 1 { &request.queries } else { &none };
-        let mut builder = MessageResponseBuilder::new(queries, None);
-        if let Some(edns) = &edns {
-            builder.edns(edns);
-        }
-        let response = builder.build(metadata, &reply.answers, &reply.authorities, [], &reply.additionals);
-        match response_handle.send_response(response).await {
-            Ok(info) => info,
-            Err(error) => {
-                tracing::debug!(%error, "a DNS answer could not be sent");
-                info_of(metadata)
-            }
-        }
+/// The whole response.
+pub(super) fn response(zone: &impl Zone, request: &Message) -> Message {
+    with_reply(request, decide(zone, request))
+}
+
+fn decide(zone: &impl Zone, request: &Message) -> Reply {
+    if request.metadata.op_code != OpCode::Query {
+        return Reply::error(ResponseCode::NotImp);
     }
-}
-
-/// No question.
-pub(super) fn no_queries() -> Queries {
-    Queries::read(&mut BinDecoder::new(&[]), 0).expect("reading nothing cannot fail")
-}
-
-/// What hickory wants to know of a response that was not sent.
-pub(super) fn info_of(metadata: Metadata) -> ResponseInfo {
-    hickory_proto::op::Header { metadata, counts: Default::default() }.into()
-}
-
-/// An answer of a header alone, for requests that cannot be read: FORMERR.
-pub(super) fn form_error(request: &[u8]) -> Option<Vec<u8>> {
-    let id = u16::from_be_bytes([*request.first()?, *request.get(1)?]);
-    let flags = *request.get(2)?;
-    // A response is never answered, or two servers would talk for ever.
-    if request.len() < 12 || flags & 0x80 != 0 {
-        return None;
+    let [asked] = &request.queries[..] else { return Reply::error(ResponseCode::FormErr) };
+    if request.version() > 0 {
+        return Reply::error(ResponseCode::BADVERS);
     }
-    let mut metadata = Metadata::new(id, MessageType::Response, OpCode::from_u8((flags >> 3) & 0x0f));
-    metadata.response_code = ResponseCode::FormErr;
-    header_only(metadata)
+    let reply = || zone.reply(asked.name(), asked.query_type(), asked.query_class());
+    catch_unwind(AssertUnwindSafe(reply)).unwrap_or_else(|_| {
+        tracing::error!(name = %asked.name(), kind = %asked.query_type(), "a DNS answer panicked; this is a bug");
+        Reply::error(ResponseCode::ServFail)
+    })
 }
 
-/// An answer of header and question with TC=1: ask again over TCP.
-pub(super) fn truncated(request: &Request) -> Option<Vec<u8>> {
-    let mut metadata = Metadata::response_from_request(&request.metadata);
-    metadata.truncation = true;
-    let response = MessageResponseBuilder::from_message_request(request).build_no_records(metadata);
-    encode(response, 512).map(|(bytes, _)| bytes)
-}
-
-fn header_only(metadata: Metadata) -> Option<Vec<u8>> {
-    let none = no_queries();
-    encode(MessageResponseBuilder::new(&none, None).build_no_records(metadata), 512).map(|(bytes, _)| bytes)
-}
-
-/// The response's bytes, at most `max_size`, with TC=1 where that cut records off.
-pub(super) fn encode<'a>(
-    response: MessageResponse<
-        '_,
-        'a,
-        impl Iterator<Item = &'a Record> + Send + 'a,
-        impl Iterator<Item = &'a Record> + Send + 'a,
-        impl Iterator<Item = &'a Record> + Send + 'a,
-        impl Iterator<Item = &'a Record> + Send + 'a,
-    >,
-    max_size: u16,
-) -> Option<(Vec<u8>, ResponseInfo)> {
-    let mut bytes = Vec::with_capacity(512);
-    let mut encoder = hickory_proto::serialize::binary::BinEncoder::new(&mut bytes);
-    encoder.set_max_size(max_size);
-    match response.destructive_emit(&mut encoder) {
-        Ok(info) => Some((bytes, info)),
-        Err(error) => {
-            tracing::debug!(%error, "a DNS answer could not be encoded");
-            None
-        }
-    }
+fn with_reply(request: &Message, reply: Reply) -> Message {
+    let mut response = Message::response(request.metadata.id, request.metadata.op_code);
+    response.metadata = Metadata::response_from_request(&request.metadata);
+    response.metadata.response_code = reply.code;
+    response.metadata.authoritative = reply.authoritative;
+    response.queries.clone_from(&request.queries);
+    (response.answers, response.authorities, response.additionals) =
+        (reply.answers, reply.authorities, reply.additionals);
+    response.edns = request.edns.as_ref().map(|theirs| {
+        let mut ours = Edns::new();
+        ours.set_max_payload(theirs.max_payload().clamp(MIN_UDP_PAYLOAD, MAX_UDP_PAYLOAD));
+        ours.set_dnssec_ok(theirs.flags().dnssec_ok);
+        ours
+    });
+    response
 }

@@ -6,16 +6,21 @@ mod handler;
 mod limit;
 pub mod lookup;
 mod metrics;
-mod reply;
+mod prepared;
+mod query;
+mod responder;
 mod server;
 mod sockets;
 mod state;
+mod tcp;
+mod udp;
 mod zone;
 
 #[cfg(test)]
 mod tests;
 
 pub use context::Context;
+pub use limit::DEFAULT_RATE_PER_S;
 pub use metrics::Metrics;
 pub use state::DnsState;
 
@@ -30,7 +35,7 @@ use autoradio_watched::News;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use self::{handler::Handler, server::Server, zone::ClusterZone};
+use self::{limit::RateLimit, server::Server};
 
 /// Before an address that cannot be listened on is tried again: the first wait, and the longest.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -97,8 +102,8 @@ fn has_domain(view: &Arc<ClusterView>) -> bool {
 
 /// Answers on each address as soon as it can be listened on; goes on until it is dropped.
 async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
-    let handler = Handler::new(ClusterZone::new(ctx.view.clone()));
-    let server = Server::new(handler, ctx.connections, ctx.metrics.clone(), stop.clone(), tasks.clone());
+    let (zones, limit) = (ctx.view.clone(), RateLimit::new(ctx.rate_limit_per_s));
+    let server = Server::new(zones, limit, ctx.connections, ctx.metrics.clone(), stop.clone(), tasks.clone());
     let mut left = ctx.listen.clone();
     let mut backoff = Backoff::new(RETRY.0, RETRY.1);
     loop {

@@ -7,16 +7,15 @@
 use std::{
     hash::{BuildHasher, RandomState},
     net::{IpAddr, Ipv6Addr},
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
 /// Answers a second and network. A large resolver farm asks a zone with a TTL of 10 s far less often.
-const RATE_PER_S: u64 = 200;
-/// How many answers a network may have at once.
-const BURST: u64 = 400;
-/// What one answer costs, in microseconds.
-const ANSWER_US: u64 = 1_000_000 / RATE_PER_S;
-/// Buckets: 1 MiB, of which only what is used takes memory. A flood of 13 million questions a second empties them.
+pub const DEFAULT_RATE_PER_S: u32 = 200;
+/// A network may have the answers of two seconds at once.
+const BURST_NS: u64 = 2_000_000_000;
+/// Buckets: 512 KiB. At the default rate, a flood of 13 million questions a second empties them.
 const BUCKETS: usize = 65_536;
 
 /// What to do with a query.
@@ -30,40 +29,36 @@ pub(super) enum Verdict {
     Drop,
 }
 
-/// When it will be full again, in microseconds, and queries that were not answered. All zeros are a full one.
-type Bucket = [u64; 2];
-
-fn take(bucket: &mut Bucket, now_us: u64) -> Verdict {
-    let [full_us, refused] = bucket;
-    let then_us = now_us.max(*full_us).saturating_add(ANSWER_US);
-    if then_us <= now_us.saturating_add(BURST * ANSWER_US) {
-        *full_us = then_us;
-        return Verdict::Answer;
-    }
-    *refused = refused.wrapping_add(1);
-    if *refused % 2 == 1 { Verdict::Slip } else { Verdict::Drop }
-}
-
-/// Token buckets by /24 and /56.
+/// Token buckets by /24 and /56, for all threads, without a lock.
 #[derive(Debug)]
 pub(super) struct RateLimit {
-    buckets: Vec<Bucket>,
+    /// When each will be full again, in nanoseconds. The lowest bit is whether its last refusal slipped.
+    buckets: Vec<AtomicU64>,
+    /// What one answer costs.
+    answer_ns: u64,
     key: RandomState,
 }
 
-impl Default for RateLimit {
-    fn default() -> Self {
-        Self { buckets: vec![[0; 2]; BUCKETS], key: RandomState::new() }
-    }
-}
-
 impl RateLimit {
+    /// `None` for a rate of 0: no limit.
+    pub(super) fn new(rate_per_s: u32) -> Option<Self> {
+        let answer_ns = 1_000_000_000_u64.checked_div(rate_per_s.into())?;
+        Some(Self { buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect(), answer_ns, key: RandomState::new() })
+    }
+
     /// Takes a token of the client's network.
-    pub(super) fn take(&mut self, client: IpAddr, now: Duration) -> Verdict {
-        let at = self.key.hash_one(network(client)) % BUCKETS as u64;
-        let now_us = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
-        let bucket = usize::try_from(at).ok().and_then(|at| self.buckets.get_mut(at));
-        bucket.map_or(Verdict::Answer, |bucket| take(bucket, now_us))
+    pub(super) fn take(&self, client: IpAddr, now: Duration) -> Verdict {
+        let bucket = &self.buckets[self.key.hash_one(network(client)) as usize % BUCKETS];
+        let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
+        let take = |full_ns: u64| {
+            let then_ns = now_ns.max(full_ns).saturating_add(self.answer_ns) & !1;
+            (then_ns <= now_ns.saturating_add(BURST_NS)).then_some(then_ns)
+        };
+        match bucket.fetch_update(Relaxed, Relaxed, take) {
+            Ok(_) => Verdict::Answer,
+            Err(_) if bucket.fetch_xor(1, Relaxed) & 1 == 0 => Verdict::Slip,
+            Err(_) => Verdict::Drop,
+        }
     }
 }
 
@@ -88,9 +83,9 @@ mod tests {
 
     #[test]
     fn a_network_has_its_burst_then_slips_every_second_query() {
-        let mut limit = RateLimit::default();
+        let limit = RateLimit::new(DEFAULT_RATE_PER_S).unwrap();
         let now = Duration::from_secs(5);
-        for i in 0..BURST {
+        for i in 0..2 * DEFAULT_RATE_PER_S {
             let client = ip(&format!("192.0.2.{}", i % 250));
             assert_eq!(limit.take(client, now), Verdict::Answer, "query {i}");
         }
@@ -101,6 +96,13 @@ mod tests {
         assert_eq!(limit.take(ip("192.0.2.9"), later), Verdict::Answer);
         assert_eq!(limit.take(ip("192.0.2.9"), later), Verdict::Answer);
         assert_ne!(limit.take(ip("192.0.2.9"), later), Verdict::Answer);
+    }
+
+    #[test]
+    fn the_rate_is_set_or_off() {
+        let limit = RateLimit::new(5).unwrap();
+        assert_eq!((0..99).filter(|_| limit.take(ip("192.0.2.1"), Duration::ZERO) == Verdict::Answer).count(), 10);
+        assert!(RateLimit::new(0).is_none());
     }
 
     #[test]
@@ -115,7 +117,7 @@ mod tests {
     /// After a flood with forged addresses no new resolver was answered for as long as anybody at all went on asking.
     #[test]
     fn honest_resolvers_are_answered_during_a_flood_with_forged_addresses_and_after_it() {
-        let mut limit = RateLimit::default();
+        let limit = RateLimit::new(DEFAULT_RATE_PER_S).unwrap();
         let honest = |second: u32| IpAddr::V4((0x0a00_0000 + (second << 8)).into());
         // 100,000 questions a second for ten seconds, each from a network of its own; a new resolver comes each second.
         for second in 0..10 {
@@ -135,7 +137,7 @@ mod tests {
 
     #[test]
     fn time_that_runs_backwards_gives_no_tokens() {
-        let mut limit = RateLimit::default();
+        let limit = RateLimit::new(DEFAULT_RATE_PER_S).unwrap();
         while limit.take(ip("192.0.2.1"), Duration::from_secs(9)) == Verdict::Answer {}
         assert_ne!(limit.take(ip("192.0.2.1"), Duration::from_secs(1)), Verdict::Answer);
         assert_ne!(limit.take(ip("192.0.2.1"), Duration::from_secs(9)), Verdict::Answer);

@@ -1,13 +1,18 @@
 //! Sockets of one address: one TCP listener, and UDP sockets that share the port.
 
-use std::{io, net::SocketAddr};
+use std::{
+    io,
+    net::{SocketAddr, UdpSocket},
+    num::NonZero,
+    thread::available_parallelism,
+};
 
 use autoradio_process::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::{TcpListener, UdpSocket};
+use tokio::net::TcpListener;
 
-/// UDP sockets an address: the kernel spreads clients over them, and each has its own loop.
-pub(super) const UDP_SOCKETS: usize = 2;
+/// An address has a UDP socket for each core, over which the kernel spreads clients; so many answer more than a gigabit brings.
+const UDP_SOCKETS_MAX: usize = 8;
 /// Connections that wait to be accepted.
 const TCP_BACKLOG: i32 = 128;
 /// How often another port is tried where the system chose one that UDP does not have free.
@@ -39,7 +44,8 @@ fn bind_once(address: SocketAddr) -> io::Result<Sockets> {
     // The first without SO_REUSEPORT would refuse the second; a foreign server on the port is found by TCP's bind,
     // and by this probe where it only has UDP.
     drop(udp_socket(address, false)?);
-    let udp = (0..UDP_SOCKETS).map(|_| bind_udp(address)).collect::<io::Result<_>>()?;
+    let cores = available_parallelism().map_or(1, NonZero::get);
+    let udp = (0..cores.min(UDP_SOCKETS_MAX)).map(|_| bind_udp(address)).collect::<io::Result<_>>()?;
     Ok(Sockets { address, tcp, udp })
 }
 
@@ -61,7 +67,7 @@ pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// One of the UDP sockets.
 pub(super) fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
-    UdpSocket::from_std(udp_socket(address, true)?.into())
+    Ok(udp_socket(address, true)?.into())
 }
 
 fn udp_socket(address: SocketAddr, share_port: bool) -> io::Result<Socket> {
@@ -73,7 +79,6 @@ fn udp_socket(address: SocketAddr, share_port: bool) -> io::Result<Socket> {
         socket.set_only_v6(true)?;
     }
     socket.set_reuse_port(share_port)?;
-    socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
     Ok(socket)
 }

@@ -2,6 +2,7 @@
 
 use std::{
     net::{Ipv4Addr, SocketAddr, UdpSocket as StdUdp},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,12 +14,14 @@ use proptest::prelude::*;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
+    sync::watch,
     time::timeout,
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    handler::{Handler, Reply, Zone},
+    handler::{Reply, Zone},
+    limit::RateLimit,
     server::Server,
     sockets,
 };
@@ -30,6 +33,10 @@ const PATIENCE: Duration = Duration::from_secs(5);
 struct TestZone;
 
 impl Zone for TestZone {
+    fn names(&self) -> Vec<Name> {
+        ["radio.test.", "many.radio.test.", "panic.radio.test."].map(|name| Name::from_ascii(name).unwrap()).into()
+    }
+
     fn reply(&self, asked: &Name, kind: RecordType, _: DNSClass) -> Reply {
         let lower = asked.to_lowercase().to_string();
         assert!(!lower.starts_with("panic."), "asked for it");
@@ -52,6 +59,10 @@ struct Running {
 
 impl Running {
     fn start() -> Self {
+        Self::limited_to(0)
+    }
+
+    fn limited_to(rate_per_s: u32) -> Self {
         let sockets = sockets::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let running = Self {
             address: sockets.address,
@@ -59,8 +70,9 @@ impl Running {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
-        let handler = Handler::new(TestZone);
-        Server::new(handler, 256, running.metrics.clone(), running.stop.clone(), running.tasks.clone()).serve(sockets);
+        let (zones, limit) = (watch::channel(Arc::new(TestZone)).1, RateLimit::new(rate_per_s));
+        Server::new(zones, limit, 256, running.metrics.clone(), running.stop.clone(), running.tasks.clone())
+            .serve(sockets);
         running
     }
 
@@ -182,6 +194,26 @@ async fn a_long_answer_is_truncated_over_udp_and_whole_over_tcp() {
 }
 
 #[tokio::test]
+async fn questions_over_tcp_may_come_together_and_in_pieces() {
+    let server = Running::start();
+    let framed = |id| {
+        let mut request = question("radio.test.", if id % 2 == 0 { RecordType::A } else { RecordType::SRV });
+        request.metadata.id = id;
+        let bytes = request.to_vec().unwrap();
+        [&(bytes.len() as u16).to_be_bytes()[..], &bytes].concat()
+    };
+    let mut stream = TcpStream::connect(server.address).await.unwrap();
+    // More than one read takes, which then ends within a question.
+    stream.write_all(&(0..300).flat_map(framed).collect::<Vec<_>>()).await.unwrap();
+    for id in 0..300 {
+        let mut bytes = vec![0; stream.read_u16().await.unwrap().into()];
+        stream.read_exact(&mut bytes).await.unwrap();
+        assert_eq!(Message::from_vec(&bytes).unwrap().metadata.id, id);
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_response_is_never_answered() {
     let server = Running::start();
     let mut response = question("radio.test.", RecordType::A);
@@ -194,19 +226,19 @@ async fn a_response_is_never_answered() {
 
 #[tokio::test]
 async fn a_flood_from_one_network_gets_truncated_answers_then_silence() {
-    let server = Running::start();
+    let server = Running::limited_to(5);
     let request = question("radio.test.", RecordType::A).to_vec().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let (mut whole, mut cut) = (0, 0);
     let mut buffer = [0; 1_500];
-    for _ in 0..2_000 {
+    for _ in 0..1_000 {
         socket.send_to(&request, server.address).await.unwrap();
         if let Ok(received) = timeout(Duration::from_millis(1), socket.recv(&mut buffer)).await {
             let answer = Message::from_vec(&buffer[..received.unwrap()]).unwrap();
             if answer.metadata.truncation { cut += 1 } else { whole += 1 }
         }
     }
-    assert!(whole >= 400, "the burst is answered: {whole}");
+    assert!(whole >= 10, "the burst is answered: {whole}");
     assert!(cut > 0 && server.metrics.dropped_total.get() > 0, "{whole} whole, {cut} cut");
     server.stop().await;
 }

@@ -1,12 +1,9 @@
 //! The cluster's zone for the wire: questions into policy's words, and its answers into records.
 
-use std::sync::Arc;
-
 use autoradio_policy::{
     ClusterView,
     dns::{self, Answer, Question, Rcode, RecordData},
 };
-use autoradio_watched::Watched;
 use hickory_proto::{
     op::ResponseCode,
     rr::{
@@ -14,22 +11,14 @@ use hickory_proto::{
         rdata::{A, AAAA, HINFO, NS, SOA, TXT},
     },
 };
-use tokio::sync::watch;
 
 use super::handler::{Reply, Zone};
 
-/// The domain, as the view has it at the moment of the question.
-pub(super) struct ClusterZone {
-    view: watch::Receiver<Arc<ClusterView>>,
-}
-
-impl ClusterZone {
-    pub(super) fn new(view: watch::Receiver<Arc<ClusterView>>) -> Self {
-        Self { view }
+impl Zone for ClusterView {
+    fn names(&self) -> Vec<Name> {
+        dns::names(self).iter().filter_map(|text| name(text)).collect()
     }
-}
 
-impl Zone for ClusterZone {
     fn reply(&self, asked: &Name, kind: RecordType, class: DNSClass) -> Reply {
         let lower = asked.to_lowercase();
         let question = Question {
@@ -37,12 +26,12 @@ impl Zone for ClusterZone {
             qtype: kind.into(),
             qclass: class.into(),
         };
-        reply_of(asked, &lower, dns::answer(&self.view.value(), &question, seed()))
+        reply_of(asked, &lower, dns::answer(self, &question, seed()))
     }
 }
 
 /// Decides the order of addresses only; without randomness they come in one order.
-fn seed() -> u64 {
+pub(super) fn seed() -> u64 {
     getrandom::u64().unwrap_or_default()
 }
 

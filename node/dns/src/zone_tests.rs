@@ -1,6 +1,7 @@
 //! The real zone: through the handler's trait, and served to `dig`.
 
 use std::{
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     process::Command,
     sync::Arc,
@@ -8,11 +9,23 @@ use std::{
 
 use autoradio_machine::{Member, PublicFace};
 use autoradio_policy::{ClusterView, Heard, Load, settings::ClusterSettings};
-use hickory_proto::rr::RData;
+use hickory_proto::{
+    op::{self, Edns, Message},
+    rr::{RData, rdata::opt::EdnsOption},
+};
+use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::*;
-use crate::{Metrics, handler::Handler, server::Server, sockets};
+use crate::{
+    Metrics,
+    handler::{self, Room},
+    prepared::Prepared,
+    query::Query,
+    responder::Responder,
+    server::Server,
+    sockets,
+};
 
 /// Three fit nodes at 192.0.2.N and 2001:db8::N.
 fn view() -> ClusterView {
@@ -31,13 +44,12 @@ fn view() -> ClusterView {
     view
 }
 
-fn zone() -> ClusterZone {
-    // The sender may go: the picture stays.
-    ClusterZone::new(watch::channel(Arc::new(view())).1)
+fn server(views: watch::Receiver<Arc<ClusterView>>) -> Arc<Server<ClusterView>> {
+    Server::new(views, None, 256, Metrics::default(), CancellationToken::new(), TaskTracker::new())
 }
 
 fn ask(name: &str, kind: RecordType) -> Reply {
-    zone().reply(&Name::from_ascii(name).unwrap(), kind, DNSClass::IN)
+    view().reply(&Name::from_ascii(name).unwrap(), kind, DNSClass::IN)
 }
 
 #[test]
@@ -83,11 +95,68 @@ fn strange_names_are_only_names() {
     let texts =
         [".", "a\\.b.radio.test.", "xn--4ca.radio.test.", "*.radio.test."].map(|n| Name::from_ascii(n).unwrap());
     for name in texts.into_iter().chain([raw]) {
-        let reply = zone().reply(&name, RecordType::A, DNSClass::IN);
+        let reply = view().reply(&name, RecordType::A, DNSClass::IN);
         assert!(matches!(reply.code, ResponseCode::NXDomain | ResponseCode::Refused), "{name}: {:?}", reply.code);
     }
-    let chaos = zone().reply(&Name::from_ascii("version.bind.").unwrap(), RecordType::TXT, DNSClass::CH);
+    let chaos = view().reply(&Name::from_ascii("version.bind.").unwrap(), RecordType::TXT, DNSClass::CH);
     assert_eq!(chaos.code, ResponseCode::Refused);
+}
+
+/// As an old resolver asks, or with all that a new one adds.
+fn request(name: &str, kind: RecordType, is_new: bool) -> Vec<u8> {
+    let (mut request, mut edns) = (Message::query(), Edns::new());
+    request.add_query(op::Query::query(Name::from_ascii(name).unwrap(), kind));
+    edns.set_max_payload(4_096).set_dnssec_ok(true).options_mut().insert(EdnsOption::Unknown(10, vec![7; 8]));
+    request.edns = is_new.then_some(edns);
+    let flags = &mut request.metadata;
+    [flags.recursion_desired, flags.checking_disabled, flags.authentic_data] = [is_new; 3];
+    request.to_vec().unwrap()
+}
+
+#[test]
+fn prepared_answers_are_those_that_would_be_made_one_by_one() {
+    let mut view = view();
+    Arc::make_mut(view.catalog.members.get_mut(&3).unwrap()).name = "host3.east.radio.test".into();
+    let prepared = Prepared::of(Arc::new(view));
+    let read = |bytes: &[u8]| {
+        let mut message = Message::from_vec(bytes).unwrap();
+        message.answers.sort();
+        message
+    };
+    for below in ["nobody.", "", "HOST1.", "host3.east.", "east.", "host3.", "_acme-challenge.", "a.much.longer.host1."]
+    {
+        for kind in [RecordType::A, RecordType::AAAA, RecordType::NS, RecordType::SOA, RecordType::TXT] {
+            for (domain, is_new) in [("radio.test.", false), ("rAdIo.TeSt.", true)] {
+                let (request, mut copied) = (request(&format!("{below}{domain}"), kind, is_new), Vec::new());
+                let query = Query::read(&request).unwrap();
+                query.answer(prepared.find(&query, 0).expect(below), &mut copied);
+                assert_eq!(read(&copied), read(&handler::respond(&*prepared.zone, &request, Room::Stream).unwrap()));
+                assert!((0..request.len()).all(|cut| Query::read(&request[..cut]).is_none()));
+            }
+        }
+    }
+    for outside in [".", "test.", "xradio.test."] {
+        assert!(prepared.find(&Query::read(&request(outside, RecordType::A, false)).unwrap(), 0).is_none());
+    }
+}
+
+#[test]
+fn every_fit_node_comes_first_and_a_new_view_counts_at_once() {
+    let (views, seen) = watch::channel(Arc::new(view()));
+    let mut responder = Responder::new(server(seen));
+    let mut firsts = |view: ClusterView| {
+        let first = |_| {
+            let mut bytes = Vec::new();
+            views.send_replace(Arc::new(view.clone()));
+            assert!(responder.over_tcp(&request("radio.test.", RecordType::A, false), &mut bytes));
+            Message::from_vec(&bytes).unwrap().answers[0].data.to_string()
+        };
+        Vec::from_iter((0..200).map(first).collect::<BTreeSet<_>>())
+    };
+    assert_eq!(firsts(view()), ["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
+    let mut without = view();
+    without.loads.remove(&2);
+    assert_eq!(firsts(without), ["192.0.2.1", "192.0.2.3"]);
 }
 
 fn dig(server: SocketAddr, question: &[&str]) -> String {
@@ -101,9 +170,8 @@ fn dig(server: SocketAddr, question: &[&str]) -> String {
 #[ignore = "needs dig"]
 async fn dig_likes_the_answers() {
     let sockets = sockets::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
-    let (address, stop, tasks) = (sockets.address, CancellationToken::new(), TaskTracker::new());
-    let metrics = Metrics::default();
-    Server::new(Handler::new(zone()), 256, metrics, stop.clone(), tasks.clone()).serve(sockets);
+    let (address, server) = (sockets.address, server(watch::channel(Arc::new(view())).1));
+    server.serve(sockets);
     for (question, wanted) in [
         (
             &["radio.test", "A"][..],
@@ -131,7 +199,7 @@ async fn dig_likes_the_answers() {
         }
         assert!(!said.contains("Warning") && !said.contains("malformed"), "{question:?}:\n{said}");
     }
-    stop.cancel();
-    tasks.close();
-    tasks.wait().await;
+    server.stop.cancel();
+    server.tasks.close();
+    server.tasks.wait().await;
 }

@@ -142,6 +142,18 @@ pub fn nameservers(view: &ClusterView) -> Vec<String> {
     nameservers.iter().map(full).collect()
 }
 
+/// All names that exist, the apex first; none without a domain. Name servers answer NXDOMAIN for the rest without asking [`answer`].
+#[must_use]
+pub fn names(view: &ClusterView) -> Vec<String> {
+    let Some(domain) = view.settings.domain() else { return Vec::new() };
+    let mut names = vec![domain.to_owned(), format!("_acme-challenge.{domain}")];
+    for host in view.catalog.members.values().filter_map(|member| node_host(member, domain)) {
+        let upwards = std::iter::successors(Some(host.as_str()), |name| Some(name.split_once('.')?.1));
+        names.extend(upwards.take_while(|name| *name != domain && is_in_zone(domain, name)).map(str::to_owned));
+    }
+    names
+}
+
 fn is_in_zone(domain: &str, name: &str) -> bool {
     !domain.is_empty() && (name == domain || name.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.')))
 }

@@ -116,6 +116,9 @@ pub struct Options {
     /// ADDR:PORT for DNS, or none; may be repeated [default: port 53 on the public addresses].
     #[arg(long, value_delimiter = ',')]
     pub dns_listen: Vec<String>,
+    /// DNS answers a second over UDP for each /24 or /56 that asks; 0 for no limit, which lets forged queries flood others.
+    #[arg(long, value_name = "NUMBER", default_value_t = autoradio_dns::DEFAULT_RATE_PER_S)]
+    pub dns_rate_limit: u32,
     /// Local Icecast: auto, off, or the program's path.
     #[arg(long, default_value = "auto")]
     pub icecast: String,

@@ -89,6 +89,8 @@ pub struct Config {
     pub https: Https,
     /// DNS, UDP and TCP (53), as long as the cluster has a domain; empty for never.
     pub dns_listen: Vec<SocketAddr>,
+    /// Its answers a second over UDP for each network of clients (200); 0 for no limit.
+    pub dns_rate_limit_per_s: u32,
     /// The local Icecast.
     pub icecast: ProgramMode,
     /// Its address and port (8000).

@@ -61,6 +61,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         name,
         data_dir: options.data_dir.clone(),
         dns_listen: activated(facts, dns_listen(options, facts, &public_ips)?),
+        dns_rate_limit_per_s: options.dns_rate_limit,
         given: given(options)?,
         peer_listen,
         client_listen: clients.plain,

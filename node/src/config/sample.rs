@@ -20,6 +20,7 @@ pub(crate) fn config() -> Config {
         auth_token_ttl: Duration::from_secs(300),
         https: Default::default(),
         http_listen: Vec::new(),
+        dns_rate_limit_per_s: autoradio_dns::DEFAULT_RATE_PER_S,
         dns_listen: Vec::new(),
         icecast: Default::default(),
         liquidsoap: Default::default(),

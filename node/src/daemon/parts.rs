@@ -23,6 +23,7 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
         view: context.view.watch(),
         listen: config.dns_listen.clone(),
         connections: config.places.dns,
+        rate_limit_per_s: config.dns_rate_limit_per_s,
         metrics: context.metrics.dns.clone(),
     };
     autoradio_https::start(&context.https, &context.lasting);

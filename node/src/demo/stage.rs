@@ -87,6 +87,7 @@ impl Seat {
             auth_token_ttl: Duration::from_secs(300),
             https: Default::default(),
             http_listen: vec![front(index)],
+            dns_rate_limit_per_s: autoradio_dns::DEFAULT_RATE_PER_S,
             dns_listen: Vec::new(),
             icecast: ProgramMode::Off,
             liquidsoap: ProgramMode::Off,

@@ -49,6 +49,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         auth_token_ttl: Duration::from_secs(300),
         https: Default::default(),
         http_listen: vec![free_addr()],
+        dns_rate_limit_per_s: autoradio_dns::DEFAULT_RATE_PER_S,
         dns_listen: vec![],
         icecast: ProgramMode::Off,
         liquidsoap: ProgramMode::Off,

@@ -1,0 +1,71 @@
+//! From the bytes of a request to those of its response. For an ordinary query nothing is allocated, locked or logged.
+
+use std::{net::IpAddr, sync::Arc};
+
+use autoradio_policy::dice::Dice;
+use tokio::sync::watch;
+
+use crate::{
+    handler::{self, Room, Zone},
+    limit::Verdict,
+    prepared::Prepared,
+    query::{HEADER_BYTES, Query, Template},
+    server::Server,
+    zone::seed,
+};
+
+/// What answers on one socket or connection.
+pub(super) struct Responder<Z> {
+    server: Arc<Server<Z>>,
+    zones: watch::Receiver<Arc<Z>>,
+    prepared: Arc<Prepared<Z>>,
+    dice: Dice,
+}
+
+impl<Z: Zone> Responder<Z> {
+    pub(super) fn new(server: Arc<Server<Z>>) -> Self {
+        let mut zones = server.zones.clone();
+        let prepared = server.prepared(&mut zones);
+        Self { server, zones, prepared, dice: Dice::new(seed()) }
+    }
+
+    /// Appends the response to a datagram; false where nothing is to be sent.
+    pub(super) fn over_udp(&mut self, request: &[u8], client: IpAddr, out: &mut Vec<u8>) -> bool {
+        let Server { limit, started, metrics, .. } = &*self.server;
+        match limit.as_ref().map_or(Verdict::Answer, |limit| limit.take(client, started.elapsed())) {
+            Verdict::Answer => self.respond(request, Room::Datagram, out),
+            Verdict::Slip => self.respond(request, Room::None, out),
+            Verdict::Drop => {
+                metrics.dropped_total.inc();
+                false
+            }
+        }
+    }
+
+    /// The same over TCP, without a limit: the address is proven, and connections are bounded.
+    pub(super) fn over_tcp(&mut self, request: &[u8], out: &mut Vec<u8>) -> bool {
+        self.respond(request, Room::Stream, out)
+    }
+
+    fn respond(&mut self, request: &[u8], room: Room, out: &mut Vec<u8>) -> bool {
+        // A response is never answered, or two servers would talk for ever.
+        if request.len() < HEADER_BYTES || request[2] & 0x80 != 0 {
+            return false;
+        }
+        self.server.metrics.queries_total.inc();
+        if self.zones.has_changed().unwrap_or(false) {
+            self.prepared = self.server.prepared(&mut self.zones);
+        }
+        if let Some(query) = Query::read(request) {
+            let template = match room {
+                Room::None => Some(const { &Template::TRUNCATED }),
+                _ => self.prepared.find(&query, self.dice.roll() as u8),
+            };
+            if let Some(template) = template.filter(|template| room == Room::Stream || query.fits_udp(template)) {
+                query.answer(template, out);
+                return true;
+            }
+        }
+        handler::respond(&*self.prepared.zone, request, room).map(|response| out.extend(response)).is_some()
+    }
+}

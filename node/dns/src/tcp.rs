@@ -1,0 +1,86 @@
+//! TCP: a task for each connection. All questions that one read brings are answered by one write (RFC 7766 §6.2.1).
+
+use std::{io, pin::pin, sync::Arc, time::Duration};
+
+use autoradio_process::accept_errors::Accepting;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
+    time::{Instant, sleep},
+};
+
+use crate::{handler::Zone, responder::Responder, server::Server};
+
+/// The largest question taken, with its length before it.
+const MAX_REQUEST: usize = 2 + 4_096;
+/// How long a client may take over a question and its answer.
+const IDLE: Duration = Duration::from_secs(5);
+/// How long a connection keeps its place, however much it asks.
+const LIFE: Duration = Duration::from_secs(120);
+
+/// Takes connections until the server stops.
+pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener) -> io::Result<()> {
+    let mut accepting = Accepting::new("resolvers");
+    while let Some(accepted) = server.stop.run_until_cancelled(listener.accept()).await {
+        match (accepted, server.connections.clone().try_acquire_owned()) {
+            // No listener that is made anew would get a descriptor either.
+            (Err(error), _) => accepting.failed(&error).await,
+            (Ok(_), Err(_)) => drop(server.metrics.dropped_total.inc()),
+            (Ok((stream, _)), Ok(place)) => {
+                let (stop, responder) = (server.stop.child_token(), Responder::new(server.clone()));
+                server.tasks.spawn(async move {
+                    stop.run_until_cancelled(converse(stream, responder)).await;
+                    drop(place);
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Ends, without a word, when the client does, is too slow, or sends what is no question.
+async fn converse<Z: Zone>(mut stream: TcpStream, mut responder: Responder<Z>) -> Option<()> {
+    stream.set_nodelay(true).ok()?;
+    let (mut requests, mut responses) = (Vec::with_capacity(MAX_REQUEST), Vec::new());
+    let (end, mut limit) = (Instant::now() + LIFE, pin!(sleep(IDLE)));
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut limit => return None,
+            done = exchange(&mut stream, &mut responder, &mut requests, &mut responses) => done?,
+        }
+        limit.as_mut().reset(end.min(Instant::now() + IDLE));
+    }
+}
+
+/// Reads until a question is whole, and answers all that are.
+async fn exchange<Z: Zone>(
+    stream: &mut TcpStream,
+    responder: &mut Responder<Z>,
+    requests: &mut Vec<u8>,
+    responses: &mut Vec<u8>,
+) -> Option<()> {
+    while split_message(requests).is_none() {
+        if requests.len() >= MAX_REQUEST || stream.read_buf(requests).await.ok()? == 0 {
+            return None;
+        }
+    }
+    responses.clear();
+    let mut rest = requests.as_slice();
+    while let Some((request, after)) = split_message(rest) {
+        let at = responses.len();
+        responses.extend_from_slice(&[0; 2]);
+        responder.over_tcp(request, responses).then_some(())?;
+        let length = u16::try_from(responses.len() - at - 2).ok()?;
+        responses[at..at + 2].copy_from_slice(&length.to_be_bytes());
+        rest = after;
+    }
+    requests.drain(..requests.len() - rest.len());
+    stream.write_all(responses).await.ok()
+}
+
+/// The first message, if it is whole, and what follows it.
+fn split_message(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    rest.split_at_checked(u16::from_be_bytes(*length).into())
+}
