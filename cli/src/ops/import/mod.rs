@@ -16,8 +16,13 @@ use self::xml::{Element, children, is_default, is_true, text};
 use super::mounts_file;
 
 /// Elements of a mount whose text is a setting's, and that setting.
-const SAME: &[(&str, &str)] =
-    &[("stream-name", "title"), ("stream-description", "description"), ("stream-url", "url"), ("genre", "genre")];
+const SAME: &[(&str, &str)] = &[
+    ("stream-name", "title"),
+    ("stream-description", "description"),
+    ("stream-url", "url"),
+    ("genre", "genre"),
+    ("charset", "charset"),
+];
 /// The others that are read.
 const READ: [&str; 8] =
     ["mount-name", "username", "password", "authentication", "public", "max-listeners", "fallback-mount", "relay"];

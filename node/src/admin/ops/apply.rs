@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
-use autoradio_policy::{ClusterView, fallback, relay, transcode};
+use autoradio_policy::{ClusterView, alias, fallback, relay, transcode};
 use autoradio_proto::admin::{ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
 use tonic::Status;
 
@@ -119,6 +119,7 @@ fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result
 fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
     autoradio_policy::alias::check_sid(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
+    alias::check_sid(&view.catalog, name, mount)?;
     relay::check_relay(&view.catalog, mount)?;
     transcode::check(&view.catalog, name, mount)
 }
