@@ -33,6 +33,8 @@ tests:
         values: 1x20 2+1x20
       - series: 'autoradio_hooks_failed_total{job="autoradio", instance="host1"}'
         values: 0x20 1+1x20
+      - series: 'autoradio_https_certificate_expiry_seconds{job="autoradio", instance="host1"}'
+        values: 7776000x20 86400x20
     promql_expr_test:
       - expr: ALERTS
         eval_time: 19m
@@ -53,3 +55,4 @@ tests:
           - {labels: '{alertname="AutoradioCertificateExpires"}', value: 1}
           - {labels: '{alertname="AutoradioChildRestarts"}', value: 1}
           - {labels: '{alertname="AutoradioHooksFail"}', value: 1}
+          - {labels: '{alertname="AutoradioHttpsCertificateExpires"}', value: 1}

@@ -70,6 +70,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not renewed its certificate for other nodes. Its log says why."
+      - alert: AutoradioHttpsCertificateExpires
+        expr: (autoradio_https_certificate_expiry_seconds > 0) - time() < 7 * 86400
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate for HTTPS of {{ $labels.instance }} ends within a week. See radioctl doctor."
       - alert: AutoradioChildRestarts
         expr: increase(autoradio_icecast_starts_total[15m]) > 3 or increase(autoradio_transcoder_failures_total[15m]) > 3
         for: 1m

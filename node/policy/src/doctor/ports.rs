@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 
 use autoradio_machine::NodeId;
 use serde::{Deserialize, Serialize};
+use url::Url;
 
 use super::{Examined, Finding};
 use crate::{
@@ -53,6 +54,8 @@ pub fn probes(view: &ClusterView) -> Vec<Probe> {
     for member in ring.filter(|member| is_alive(view, member.id)).take(NEIGHBOURS) {
         let Some(heard) = view.loads.get(&member.id) else { continue };
         let mut ports = vec![(Service::Front, member.public.http_port)];
+        let https = Url::parse(&heard.load.https.url).ok().and_then(|url| url.port_or_known_default());
+        ports.extend(https.map(|port| (Service::Front, port)));
         if heard.load.icecast == "running" {
             ports.push((Service::Icecast, member.public.icecast_port));
         }

@@ -71,3 +71,12 @@ fn each_fault_of_the_delegation_is_one_problem() {
     finds("does not resolve", |_, it| it.resolved.clear());
     assert_eq!(problems(|_, it| drop(it.servers.pop_last())), [""; 0], "two of three will do");
 }
+
+#[test]
+fn the_ports_that_a_node_serves_are_tried_where_they_can_be_reached() {
+    let mut it = Example::nodes(2);
+    it.member(1).public.ips.retain(IpAddr::is_ipv4);
+    it.load(2).https.url = "https://host2.radio.test".into();
+    let tried: Vec<_> = probes(&it.view).iter().map(|probe| probe.address.to_string()).collect();
+    assert_eq!(tried, ["192.0.2.2:80", "192.0.2.2:443", "192.0.2.2:8000"]);
+}

@@ -65,7 +65,7 @@ fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() 
     told("listener-in   host2");
     wait_until("it is counted", LIMIT, || (cluster.member(1, "host2")["listeners"] == 1).then_some(()));
     says(&cluster, &["drain", "host2", "--wait", "1s"], 7, "listeners: 1");
-    listener.finish(Encoding::Mp3);
+    drop(listener);
     says(&cluster, &["drain", "host2", "--wait", "1m"], 0, "is drained");
     told("listener-out  host2");
 }
