@@ -34,10 +34,12 @@ pub(super) fn applies(front: &Front, request: &Request) -> bool {
     !front.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
 }
 
-async fn wait_for_icecast(front: &Front, mount: &MountName) {
+/// Whether Icecasts know the mount, as far as this node's tells: one that has not reloaded yet refuses, which encoders take as final.
+async fn is_known(front: &Front, mount: &MountName) -> bool {
     let ctx = front.context();
-    if let Some(inlets) = front.redirects().inlets.as_ref().filter(|_| ctx.metrics.icecast.get() == State::Running) {
-        inlets.wait_for_mount(ctx.raft.catalog().created(mount)).await;
+    match front.redirects().inlets.as_ref().filter(|_| ctx.metrics.icecast.get() == State::Running) {
+        Some(inlets) => inlets.knows_mount(ctx.raft.catalog().created(mount)).await,
+        None => true,
     }
 }
 
@@ -52,9 +54,9 @@ pub(super) async fn listener(
     if let Err(refuse) = admission::check_mount(front.context(), &settings, &mount) {
         return request.refuse(&refuse).await;
     }
-    wait_for_icecast(&front, &mount).await;
+    let is_known = is_known(&front, &mount).await;
     let (view, turn) = (front.context().view.now(), front.redirects().turn.fetch_add(1, Ordering::Relaxed));
-    let destination = for_listener(&front.foreseen(&view), &mount, turn);
+    let destination = if is_known { for_listener(&front.foreseen(&view), &mount, turn) } else { Destination::Front };
     if let (Destination::Icecast(node, _), false) = (&destination, head_only) {
         front.sent_to(&view, *node, &mount);
     }
@@ -73,12 +75,14 @@ pub(super) async fn source(front: Front, request: Request, mount: MountName) -> 
     let ctx = front.context();
     let is_transcoder = ctx.transcoders.sender(&ctx.config, &mount, &request.head, request.from.ip()).is_some();
     // Icecast 2.4 would leave the sizes of chunks in the sound.
-    if !is_transcoder && !request.head.is_chunked() && front.mount(&mount).await.is_some() {
-        wait_for_icecast(&front, &mount).await;
-        if let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth()) {
-            tracing::info!(%mount, from = %request.from, "source sent to an Icecast; one that cannot follow has /_stream{mount}");
-            return request.answer(&redirect_source(&url, &date::now())).await;
-        }
+    if !is_transcoder
+        && !request.head.is_chunked()
+        && front.mount(&mount).await.is_some()
+        && is_known(&front, &mount).await
+        && let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth())
+    {
+        tracing::info!(%mount, from = %request.from, "source sent to an Icecast; one that cannot follow has /_stream{mount}");
+        return request.answer(&redirect_source(&url, &date::now())).await;
     }
     source::serve(front, request, mount).await
 }

@@ -55,9 +55,9 @@ impl Inlets {
         Self { target, configured, taken: Arc::default() }
     }
 
-    /// Gives Icecast a moment to learn of a mount that was created at this revision.
-    pub(crate) async fn wait_for_mount(&self, created: u64) {
-        let _late = timeout(RELOAD_LIMIT, self.configured.clone().until(|revision| *revision >= created)).await;
+    /// Gives Icecast a moment to learn of a mount that was created at this revision; whether it has.
+    pub(crate) async fn knows_mount(&self, created: u64) -> bool {
+        timeout(RELOAD_LIMIT, self.configured.clone().until(|revision| *revision >= created)).await.is_ok()
     }
 
     /// Whether these are the credentials with which Icecast asks.

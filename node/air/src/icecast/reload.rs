@@ -16,7 +16,7 @@ use crate::{context::Context, icecast_state::State};
 /// How often it is asked while a reload is open.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Waits before it is told anew: the first (a reload takes two seconds and a half), and the longest.
-const BACK_OFF: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(120));
+const BACK_OFF: (Duration, Duration) = (Duration::from_secs(6), Duration::from_secs(120));
 
 /// The configuration that is wanted, and the one that is in force.
 #[derive(Default)]

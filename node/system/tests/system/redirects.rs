@@ -42,6 +42,7 @@ fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: impl Into<serd
 fn a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it() {
     let mut cluster = cluster(3);
     let live = cluster.create_mount(1, "/live.mp3");
+    wait_answer(&cluster, "-X SOURCE http://host1/live.mp3", " 307 ");
     let _redirected = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(1), 400);
     cluster.wait_log(1, "source sent to an Icecast");
     let mut listeners = [2, 3].map(|n| {
@@ -100,6 +101,7 @@ fn libshout_has_two_ways_in_and_a_crowd_is_spread() {
         (1..=3).for_each(|n| wait_answer(&cluster, &format!("http://host{n}:8000{path}"), "OggS"));
         source
     });
+    wait_answer(&cluster, "http://host2/a.ogg", " 302 ");
     let crowd = "curl -s -Z --parallel-immediate --parallel-max 250 'http://host2/a.ogg?[1-250]'";
     let (_, sent) = sh(&cluster, &format!("{crowd} & {crowd}; wait"));
     let counts = [1, 2, 3].map(|n| sent.matches(&format!("10.77.0.{n}:8000")).count());
@@ -125,6 +127,7 @@ fn icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint() {
         cluster.radioctl_well(1, &["create-mount", "/relay", "--relay", "http://a.example/", "--relay-on-demand"]);
     let last = cluster.create_mount(1, "/é&b=c+d.mp3");
     let last = Credentials { mount: "/%C3%A9&b=c+d.mp3".into(), ..last };
+    wait_answer(&cluster, &format!("-X SOURCE 'http://host1{}'", last.mount), " 307 ");
     let _source = Tone::start(&cluster.testbed, Encoding::Mp3, &last, Host::Node(1), 400);
     wait_answer(&cluster, &format!("-L 'http://host1{}'", last.mount), " 200 OK");
     let log = std::fs::read(cluster.data_dir(1).join("icecast/error.log")).expect("it has a log");
