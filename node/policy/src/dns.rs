@@ -257,7 +257,7 @@ fn glue(view: &ClusterView) -> Vec<Record> {
 }
 
 fn addresses(view: &ClusterView, member: &Member, name: &str) -> Vec<Record> {
-    if crate::own_address::is_behind_nat(&view.catalog, member) {
+    if crate::own_address::is_behind_nat(view, member) {
         return Vec::new();
     }
     member.public.ips.iter().take(MAX_ADDRESSES).map(|ip| address(view, name, *ip)).collect()

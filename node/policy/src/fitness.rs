@@ -51,7 +51,7 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     if member.drained {
         return Err(Unfit::Drained);
     }
-    if is_behind_nat(&view.catalog, member) {
+    if is_behind_nat(view, member) {
         return Err(Unfit::BehindNat);
     }
     if clients_percent(member, &heard.load) >= FULL_PERCENT {

@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use autoradio_machine::{Catalog, Member};
+use autoradio_machine::Member;
+
+use crate::{ClusterView, fitness::is_alive};
 
 /// Whether an address is of a network behind a router (RFC 1918, 6598, 4193) or of one link: the internet does not reach it.
 #[must_use]
@@ -24,13 +26,17 @@ pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAd
 }
 
 /// Whether a member has only private addresses in a cluster that is on the internet. An IPv6 address does not show that it is:
-/// machines of a LAN have public ones.
+/// machines of a LAN have public ones. Nor does a member that is out of service: then these are all there is.
 #[must_use]
-pub fn is_behind_nat(catalog: &Catalog, member: &Member) -> bool {
+pub fn is_behind_nat(view: &ClusterView, member: &Member) -> bool {
     let is_public = |ip: &IpAddr| ip.is_ipv4() && !is_private(*ip) && !ip.is_loopback();
     !member.public.ips.is_empty()
         && member.public.ips.iter().all(|ip| is_private(*ip))
-        && catalog.members.values().flat_map(|other| &other.public.ips).any(is_public)
+        && view
+            .catalog
+            .members
+            .values()
+            .any(|other| other.public.ips.iter().any(is_public) && !other.drained && is_alive(view, other.id))
 }
 
 #[cfg(test)]
@@ -69,5 +75,7 @@ mod tests {
         it.member(1).public.ips = ips("203.0.113.1");
         assert_eq!((fitness(&it.view(), 1), fitness(&it.view(), 2)), (Ok(()), Err(Unfit::BehindNat)));
         assert!(health(&it.view()).problems.concat().contains("--public-ip"));
+        it.heard(1).age_ms = 60_000;
+        assert_eq!(fitness(&it.view(), 2), Ok(()));
     }
 }

@@ -137,8 +137,10 @@ fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>)
     let Some((source, ips)) = own_address::choose(&sources) else { return (Vec::new(), None) };
     let remark = if ips.iter().all(|ip| own_address::is_private(*ip)) {
         ". It is private: for listeners beyond this network, set public-ip in /etc/autoradio/autoradio.toml"
+    } else if !ips.iter().any(IpAddr::is_ipv4) {
+        ". For listeners by IPv4, set public-ip in /etc/autoradio/autoradio.toml"
     } else if ips.iter().any(|ip| !facts.local_ips.contains(ip)) {
-        ", which is a router's (NAT)"
+        ", which is a router's (NAT). Forward port 2380 too, or set peer-ip to what the other nodes reach"
     } else {
         ""
     };

@@ -45,6 +45,8 @@ pub(super) async fn accept(
 ) {
     let (stop, mut accepting) = (front.context().stop.clone(), Accepting::new("sources and listeners"));
     let handover = &front.context().handover;
+    // HTTP/2's streams take no descriptors: at one door a listener would count twice.
+    let streams = self::door(&front.context().config.places);
     // A hand-over waits for this loop as for a request.
     let awaited = handover.request();
     while let Some(accepted) = stop.run_until_cancelled(handover.closed.run_until_cancelled(listener.accept())).await {
@@ -81,7 +83,7 @@ pub(super) async fn accept(
                 &front,
                 from,
                 guest,
-                Box::pin(tls::serve((own, door.clone(), config), (stream, from), (place, request))),
+                Box::pin(tls::serve((own, streams.clone(), config), (stream, from), (place, request))),
             ),
             None => spawn(
                 &front,

@@ -26,7 +26,7 @@ pub(super) fn allow_pauses(socket: &TcpStream) -> io::Result<()> {
 }
 
 /// Whether a listener's machine has stopped answering.
-pub(super) fn is_gone(socket: &TcpStream) -> bool {
+pub(super) fn is_gone(socket: &impl AsRawFd) -> bool {
     info(socket).is_some_and(|info| {
         info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
             && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX

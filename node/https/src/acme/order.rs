@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::ACME_CHALLENGE_KEY;
+use autoradio_process::backoff::Backoff;
 use instant_acme::{
     AuthorizationStatus, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
     RetryPolicy,
@@ -22,6 +23,9 @@ use crate::{
 
 /// How the CA is asked whether it is done.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
+/// A certificate that was issued counts against the few of a week: it is asked for so often, with waits between these two.
+const FETCH_TRIES: u32 = 5;
+const FETCH_EVERY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
 const NO_DNS: AcmeError = AcmeError::Str("it offers no dns-01 challenge");
 
 pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Issued, Error> {
@@ -29,7 +33,9 @@ pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted)
     let names = [wanted.domain.clone(), format!("*.{}", wanted.domain)].map(Identifier::Dns);
     let new = NewOrder::new(&names);
     let order = insist!(account.new_order(&new));
-    if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist")) {
+    // The second is said of an account that was deactivated (RFC 8555 §7.3.6).
+    if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist") || is_problem(error, "unauthorized"))
+    {
         store::delete(&ctx.raft, ACCOUNT_KEY).await?;
     }
     let mut order = order?;
@@ -45,7 +51,13 @@ pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted)
     }
     status?;
     let key_pem = insist!(order.finalize())?;
-    let chain_pem = insist!(order.poll_certificate(&POLLING))?;
+    let (mut tries, mut backoff) = (1..FETCH_TRIES, Backoff::new(FETCH_EVERY.0, FETCH_EVERY.1));
+    let chain_pem = loop {
+        match insist!(order.poll_certificate(&POLLING)) {
+            Err(_) if tries.next().is_some() => tokio::time::sleep(backoff.step()).await,
+            fetched => break fetched?,
+        }
+    };
     Ok(Issued { domain: wanted.domain.clone(), directory: wanted.directory.clone(), chain_pem, key_pem })
 }
 

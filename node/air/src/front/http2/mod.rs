@@ -3,10 +3,10 @@
 mod head;
 mod stream;
 
-use std::{sync::Arc, time::Duration};
+use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
 
 use autoradio_policy::{forwarded::Client, head::MAX_HEAD_BYTES};
-use autoradio_process::connection_limits::{ConnectionLimits, Guest, Work};
+use autoradio_process::connection_limits::{ConnectionLimits, Guest};
 pub(super) use stream::Stream;
 use tokio::{
     task::JoinSet,
@@ -16,6 +16,7 @@ use tokio::{
 use super::{
     FrontError,
     connection::{self, Front},
+    liveness,
     transport::Transport,
 };
 
@@ -27,6 +28,10 @@ const WINDOW_BYTES: u32 = 256 * 1024;
 const SEND_BUFFER_BYTES: usize = 64 * 1024;
 /// A connection without a request is ended after so long.
 const IDLE_LIMIT: Duration = Duration::from_secs(30);
+/// How long requests have to end when their connection has.
+const END_LIMIT: Duration = Duration::from_secs(5);
+/// How often it is looked whether a request has become a listener or a source.
+const STAYS_EVERY: Duration = Duration::from_millis(250);
 
 /// Serves a connection until it ends.
 pub(super) async fn serve(
@@ -36,6 +41,8 @@ pub(super) async fn serve(
     client: Box<Client>,
     guest: Arc<Guest>,
 ) -> Result<(), FrontError> {
+    transport.socket().map(liveness::allow_pauses).transpose()?;
+    let socket = transport.socket().map(AsRawFd::as_raw_fd);
     let handshake = h2::server::Builder::new()
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(u32::try_from(MAX_HEAD_BYTES).unwrap_or(u32::MAX))
@@ -46,33 +53,48 @@ pub(super) async fn serve(
     let idle = || FrontError::Slow { what: "sending a request" };
     let mut connection = timeout(IDLE_LIMIT, handshake).await.map_err(|_| idle())?.map_err(std::io::Error::other)?;
     let (mut requests, mut is_closing) = (JoinSet::new(), false);
-    loop {
+    let ended = loop {
         let is_idle = requests.is_empty();
         tokio::select! {
             biased;
             Some(_ended) = requests.join_next() => {}
-            accepted = connection.accept() => {
-                let Some((request, mut respond)) = accepted.transpose().map_err(std::io::Error::other)? else { return Ok(()) };
+            accepted = connection.accept() => match accepted {
+                None => break Ok(()),
+                Some(Err(error)) => break Err(std::io::Error::other(error).into()),
                 // Streams that the client has reset count for it no more, and here until their work has ended.
-                match guest.work().filter(|work| work.under_way() <= 2 * STREAMS_MAX as usize) {
-                    Some(work) => drop(requests.spawn(one(front.clone(), door.clone(), Stream::new(request, respond), client.clone(), work))),
-                    None => respond.send_reset(h2::Reason::REFUSED_STREAM),
+                Some(Ok((request, respond))) if guest.work().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
+                    requests.spawn(one(front.clone(), door.clone(), Stream::new(request, respond), client.clone(), guest.clone()));
                 }
-            }
+                Some(Ok((_, mut respond))) => respond.send_reset(h2::Reason::REFUSED_STREAM),
+            },
             () = front.context().handover.closed.cancelled(), if !is_closing => {
                 is_closing = true;
                 connection.graceful_shutdown();
             }
-            () = sleep(IDLE_LIMIT), if is_idle => return Err(idle()),
+            // The descriptor is open for as long as `connection` lives.
+            () = sleep(IDLE_LIMIT) => if is_idle || socket.as_ref().is_some_and(liveness::is_gone) { break Err(idle()) },
         }
-    }
+    };
+    drop(connection);
+    // Each sees its stream end: a source gives its claim back.
+    let _or_aborted = timeout(END_LIMIT, async { while requests.join_next().await.is_some() {} }).await;
+    ended
 }
 
-async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: Box<Client>, _connection: Work) {
+async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: Box<Client>, connection: Arc<Guest>) {
     let _request = front.context().handover.request();
     let Ok(guest) = door.enter(Some(client.address.ip())).await.map(Arc::new) else { return };
+    // The connection keeps its place for a listener or a source, and for no other request.
+    let keep_place = async {
+        while !guest.stays() {
+            sleep(STAYS_EVERY).await;
+        }
+        let _place = connection.work();
+        std::future::pending().await
+    };
     tokio::select! {
         () = connection::serve(front, Transport::Http2(stream), client, guest.clone()) => {}
         () = guest.must_go() => {}
+        () = keep_place => {}
     }
 }
