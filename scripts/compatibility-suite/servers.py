@@ -1,0 +1,104 @@
+"""The two that are compared: three nodes, and one Icecast."""
+
+import contextlib
+import json
+import socket
+from pathlib import Path
+
+from process import Process, background, output, require, succeeds
+
+
+class Line:
+    """Where encoders connect to: it leads to a server that lives, as the cluster's name in DNS does."""
+
+    def __init__(self, target):
+        self.target, self.open = target, []
+        self.socket = socket.create_server(("127.0.0.1", 0))
+        self.port = self.socket.getsockname()[1]
+        background(self.accept)
+
+    def accept(self):
+        while True:
+            encoder = self.socket.accept()[0]
+            try:
+                server = socket.create_connection(self.target)
+            except OSError:
+                encoder.close()
+                continue
+            self.open += [encoder, server]
+            background(self.copy, encoder, server)
+            background(self.copy, server, encoder)
+
+    @staticmethod
+    def copy(source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_WR)
+
+    def cut(self):
+        cut, self.open = self.open, []
+        for end in cut:
+            with contextlib.suppress(OSError), end:
+                end.shutdown(socket.SHUT_RDWR)
+
+
+class Server:
+    """Sources go to `line`, listeners to `url`."""
+
+    def is_on_air(self, mount):
+        return succeeds(f"curl -s {self.url}/status-json.xsl | grep -F '{mount}\"'")
+
+    def set_title(self, mount, title):
+        output(f"curl -s -u source:{self.password} '{self.url}/admin/metadata?mode=updinfo&mount={mount}&song={title}'")
+
+
+class Cluster(Server):
+    name, url = "autoradio", "http://127.0.9.3:8080"
+
+    def __init__(self):
+        self.nodes = {number: self.start(number) for number in (1, 2, 3)}
+        self.origin, self.line = 1, Line(("127.0.9.1", 8080))
+
+    @staticmethod
+    def start(number):
+        ip, members = f"127.0.9.{number}", ",".join(f"n{n}=http://127.0.9.{n}:2380" for n in (1, 2, 3))
+        return Process(
+            f"n{number}",
+            f"./autoradio-node run --name n{number} --data-dir $PWD/n{number} --public-ip {ip} --peer-ip {ip} --icecast off"
+            f" --liquidsoap off --listen-peer-urls http://{ip}:2380 --initial-advertise-peer-urls http://{ip}:2380"
+            f" --listen-client-urls http://{ip}:2379 --advertise-client-urls http://{ip}:2379 --initial-cluster {members}"
+            f" --http-listen {ip}:8080 --dns-listen {ip}:5353 --admin-socket $PWD/n{number}.sock",
+        )
+
+    def prepare(self, mount):
+        self.nodes.update({number: self.start(number) for number, node in self.nodes.items() if node.has_ended()})
+        require("all nodes are well", lambda: succeeds("curl -sf --fail-early 'http://127.0.9.[1-3]:8080/healthz'"))
+        self.password = json.loads(output(f"./radioctl --socket n3.sock -o json create-mount {mount}"))["password"]
+
+    def fail(self):
+        """The node that has the source dies."""
+        dead, self.origin = self.origin, 3 - self.origin
+        self.line.target = (f"127.0.9.{self.origin}", 8080)
+        self.nodes[dead].kill()
+        self.line.cut()
+
+
+class Icecast(Server):
+    name, url, password = "Icecast", "http://127.0.0.1:8000", "compatibility"
+
+    def __init__(self):
+        Path("icecast.xml").write_text(
+            f"<icecast><authentication><source-password>{self.password}</source-password></authentication>"
+            "<listen-socket><port>8000</port></listen-socket><paths><logdir>.</logdir>"
+            "<webroot>/usr/share/icecast2/web</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths></icecast>"
+        )
+        Process("icecast", "icecast2 -c icecast.xml")
+        self.line = Line(("127.0.0.1", 8000))
+
+    def prepare(self, _mount):
+        require("Icecast answers", lambda: succeeds(f"curl -s {self.url}"))
+
+    def fail(self):
+        """It lives on, and only its source has to connect again."""
+        self.line.cut()
