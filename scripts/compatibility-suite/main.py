@@ -7,6 +7,7 @@ from pathlib import Path
 
 import players
 from encoders import FFMPEG, FORMATS, ROWS, tone
+from fallbacks import TIMES, come_and_go
 from players import CONTROL, PROGRAMS, Player
 from process import Process, output, require, within
 from servers import Cluster, Icecast
@@ -165,6 +166,10 @@ def main():
     for number, (name, settings) in enumerate(CHANGES.items()):
         if is_wanted(f"change {name}"):
             write(f"| {name} | {' | '.join(change(servers[0], pairs, f'/change{number}', *settings))} |")
+    table(f"A fallback comes and goes {TIMES} times")
+    for format in "MP3", "Vorbis":
+        if is_wanted(f"fallback {format}"):
+            write(f"| {format} | {' | '.join(come_and_go(servers[0], [ours for ours, _ in pairs], format))} |")
     Path("tables.md").write_text("\n".join(lines) + "\n")
     return any(WORSE in line for line in lines)
 
