@@ -57,7 +57,8 @@ pub(super) trait Zone: Send + Sync + 'static {
 pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<u8>> {
     let &[id_high, id_low, flags, _, ref counts @ ..] = bytes.first_chunk::<12>()?;
     // hickory reserves room for as many records as the header claims: one question is all that is meant, and few besides.
-    let request = matches!(counts, [0, 1, 0, _, 0, _, 0, _]).then(|| Message::from_vec(bytes).ok()).flatten();
+    let request =
+        matches!(counts, [0, 1, 0, 0..=1, 0, 0..=1, 0, 0..=2]).then(|| Message::from_vec(bytes).ok()).flatten();
     let Some(request) = request else {
         let (id, op_code) = (u16::from_be_bytes([id_high, id_low]), OpCode::from_u8((flags >> 3) & 0x0f));
         return Message::error_msg(id, op_code, ResponseCode::FormErr).to_vec().ok();

@@ -7,11 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_process::connection_limits::Fair;
 use autoradio_watched::{News, Watched};
-use tokio::{
-    sync::{Semaphore, watch},
-    time::sleep,
-};
+use tokio::{sync::watch, time::sleep};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -32,7 +30,7 @@ pub(super) struct Server<Z> {
     prepared: Mutex<Arc<Prepared<Z>>>,
     pub(super) limit: Option<RateLimit>,
     pub(super) started: Instant,
-    pub(super) connections: Arc<Semaphore>,
+    pub(super) connections: Fair,
     pub(super) metrics: Metrics,
     pub(super) stop: CancellationToken,
     pub(super) tasks: TaskTracker,
@@ -49,7 +47,7 @@ impl<Z: Zone> Server<Z> {
         tasks: TaskTracker,
     ) -> Arc<Self> {
         let prepared = Mutex::new(Arc::new(Prepared::of(zones.value())));
-        let connections = Arc::new(Semaphore::new(connections));
+        let connections = Fair::new(connections);
         Arc::new(Self { zones, prepared, limit, started: Instant::now(), connections, metrics, stop, tasks })
     }
 

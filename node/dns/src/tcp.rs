@@ -22,11 +22,11 @@ const LIFE: Duration = Duration::from_secs(120);
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener) -> io::Result<()> {
     let mut accepting = Accepting::new("resolvers");
     while let Some(accepted) = server.stop.run_until_cancelled(listener.accept()).await {
-        match (accepted, server.connections.clone().try_acquire_owned()) {
+        match accepted.map(|(stream, from)| (stream, server.connections.take(from.ip().to_canonical()))) {
             // No listener that is made anew would get a descriptor either.
-            (Err(error), _) => accepting.failed(&error).await,
-            (Ok(_), Err(_)) => drop(server.metrics.dropped_total.inc()),
-            (Ok((stream, _)), Ok(place)) => {
+            Err(error) => accepting.failed(&error).await,
+            Ok((_, Err(_))) => drop(server.metrics.dropped_total.inc()),
+            Ok((stream, Ok(place))) => {
                 let (stop, responder) = (server.stop.child_token(), Responder::new(server.clone()));
                 server.tasks.spawn(async move {
                     stop.run_until_cancelled(converse(stream, responder)).await;
@@ -74,6 +74,8 @@ async fn exchange<Z: Zone>(
         let length = u16::try_from(responses.len() - at - 2).ok()?;
         responses[at..at + 2].copy_from_slice(&length.to_be_bytes());
         rest = after;
+        // One read brings over a hundred, and this runtime also carries the sound.
+        tokio::task::coop::consume_budget().await;
     }
     requests.drain(..requests.len() - rest.len());
     stream.write_all(responses).await.ok()

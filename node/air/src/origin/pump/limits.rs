@@ -47,8 +47,9 @@ impl Junk {
 impl Pump {
     /// How long it may send nothing.
     pub(super) fn silence_max(&self) -> Duration {
-        let view = self.claims.context().view.now();
-        match (self.origin.priority, view.catalog.mounts.get(self.live.name())) {
+        // Not the view: it may lack a mount that was made a moment ago, and nothing would ask again.
+        let catalog = self.claims.context().raft.catalog();
+        match (self.origin.priority, catalog.mounts.get(self.live.name())) {
             (TRANSCODER_PRIORITY, _) => TRANSCODER_TIMEOUT,
             (_, Some(mount)) if mount.source_timeout_ms.is_some() => source_timeout(mount),
             (RELAY_PRIORITY, _) if !self.codec.contains("flac") => SHORT_TIMEOUT,
