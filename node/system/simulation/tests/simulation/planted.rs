@@ -1,22 +1,24 @@
 //! Each planted fault is caught: the checkers can fail.
 
+use std::ops::RangeInclusive;
+
 use autoradio_simulation::{Planted, Scenario, Single, simulate};
 
 /// Runs seeds until one finds something that says `what`.
 fn caught(planted: Planted, what: &str, seeds: u64) {
-    caught_under(None, planted, what, seeds);
+    caught_under(None, planted, what, 1..=seeds);
 }
 
 /// The same, where all faults are of one kind.
-fn caught_under(single: Option<Single>, planted: Planted, what: &str, seeds: u64) {
-    for seed in 1..=seeds {
+fn caught_under(single: Option<Single>, planted: Planted, what: &str, seeds: RangeInclusive<u64>) {
+    for seed in seeds.clone() {
         let report = simulate(&Scenario { planted, single, ..Scenario::of_seed(seed) });
         println!("seed {seed}: {report:?}");
         if report.findings.iter().any(|finding| finding.contains(what)) {
             return;
         }
     }
-    panic!("{planted:?} was not caught within {seeds} seeds");
+    panic!("{planted:?} was not caught by the seeds {seeds:?}");
 }
 
 #[test]
@@ -28,7 +30,8 @@ fn an_acknowledgement_before_the_sync_is_caught_on_the_disks() {
 fn an_acknowledgement_before_the_sync_is_caught_by_what_clients_were_told() {
     let planted = Planted { ack_before_sync: true, histories_only: true, ..Planted::default() };
     // One in some dozens: what was lost must have been told to a client, and a leader must come without it.
-    caught(planted, "not linearizable", 90);
+    // It begins with the one that did last.
+    caught_under(None, planted, "not linearizable", 30..=119);
 }
 
 #[test]
@@ -45,14 +48,14 @@ fn a_stale_read_after_a_pause_is_caught() {
 #[test]
 fn a_leader_that_vouches_by_what_it_knew_before_a_pause_is_caught() {
     let planted = Planted { old_word: true, ..Planted::default() };
-    caught_under(Some(Single::Paused), planted, "two held a lock at once", 40);
+    caught_under(Some(Single::Paused), planted, "two held a lock at once", 1..=40);
 }
 
 /// One value of 1.4 MB over 100 Mbit/s stopped all changes.
 #[test]
 fn appends_that_must_be_answered_within_a_heartbeat_are_caught() {
     let planted = Planted { hurried_appends: true, ..Planted::default() };
-    caught_under(Some(Single::SlowLinks), planted, "no write for", 10);
+    caught_under(Some(Single::SlowLinks), planted, "no write for", 1..=10);
 }
 
 #[test]
