@@ -54,6 +54,10 @@ fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() 
     let _events = cluster.testbed.spawn(Host::Node(1), "events", &[&radioctl, "--socket", &socket, "events"]);
     let told = |text: &str| wait_until(text, LIMIT, || cluster.testbed.log("events").contains(text).then_some(()));
     told("host2: following");
+    // What is on air before a node has reported that it is ready is no news to it.
+    wait_until("both have reported twice", LIMIT, || {
+        ["host1", "host2"].iter().all(|name| cluster.member(1, name)["uptime_s"].as_u64() >= Some(2)).then_some(())
+    });
     let login = Credentials { mount: "/live.mp3".into(), username: "source".into(), password: "as-before".into() };
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &login, &[Host::Node(2)]);
     told("source-up     host2  /live.mp3");

@@ -15,7 +15,11 @@ const LIMIT: Duration = Duration::from_secs(90);
 /// What the code blocks of README.md have.
 fn blocks() -> Vec<String> {
     let text = fs::read_to_string(root().join("README.md")).expect("there is a README");
-    text.split("```").skip(1).step_by(2).map(|block| block.trim_start_matches('\n').to_owned()).collect()
+    text.split("```")
+        .skip(1)
+        .step_by(2)
+        .map(|block| block.trim_start_matches('\n').trim_start_matches("you$ ").to_owned())
+        .collect()
 }
 
 /// The one that has `word`.
@@ -68,6 +72,16 @@ impl Machines {
         wait_until(&format!("{said:?} on host{n}"), LIMIT, || self.testbed.log(&log).contains(said).then_some(()));
     }
 
+    /// Types `radioctl status` until it ends well.
+    fn wait_healthy(&self, n: usize) -> String {
+        let words = self.words(n, "", "radioctl status");
+        let healthy = || {
+            let output = self.testbed.exec(Host::Node(n), &words.iter().map(String::as_str).collect::<Vec<_>>());
+            output.status.success().then(|| text(&output))
+        };
+        wait_until("the cluster is healthy", LIMIT, healthy).0
+    }
+
     /// What the player in README hears, until it has heard some seconds.
     fn listen(&self, round: usize) {
         let line = block("mpv http://");
@@ -100,23 +114,18 @@ impl Machines {
 #[ignore = "needs root, network namespaces, ffmpeg, mpv and dig"]
 fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_it_back() {
     let mut machines = Machines { testbed: Testbed::up(3), daemons: Vec::new() };
-    let (mut token, mut joined) = (String::new(), String::new());
+    let mut token = String::new();
     for line in block("autoradio-node init").lines() {
         let Some((host, line)) = line.split_once("# ") else { continue };
         let n: usize = host.trim_start_matches("host").parse().expect("a host's name is before the prompt");
         match line.split_whitespace().nth(1) {
             Some("init") => machines.leave(n, line, "", "created; this node: host1"),
             Some("token") => token = machines.type_in(n, line).lines().next().expect("a token").to_owned(),
-            Some("join") => {
-                machines.leave(n, line, &token, "joined in");
-                joined = line.to_owned();
-            }
+            Some("join") => machines.leave(n, line, &token, "joined in"),
+            Some("status") => drop(machines.wait_healthy(n)),
             _ => panic!("nobody knows how that goes on: {line}"),
         }
     }
-    // “and once more for host3”
-    let token = machines.type_in(1, "radioctl token create");
-    machines.leave(3, &joined, token.lines().next().expect("a token"), "joined in");
 
     let create = block("radioctl create-mount").trim().trim_start_matches("host1# ").to_owned();
     let made = machines.type_in(1, &create);
@@ -139,12 +148,7 @@ fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_
     }
     machines.look_up();
     machines.listen(2);
-    let healthy = || {
-        let words = machines.words(2, "", "radioctl status");
-        let output = machines.testbed.exec(Host::Node(2), &words.iter().map(String::as_str).collect::<Vec<_>>());
-        output.status.success().then(|| text(&output))
-    };
-    let (status, _) = wait_until("the cluster is healthy", LIMIT, healthy);
+    let status = machines.wait_healthy(2);
     assert!(status.contains("3 of 3 nodes up, 1 of 1 mount on air"), "{status}");
 }
 
