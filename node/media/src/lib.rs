@@ -3,6 +3,7 @@
 //! What derives `Serialize` is handed to the next version in an upgrade: a new field needs `#[serde(default)]`.
 
 mod adts;
+mod backlog;
 mod change;
 mod codec;
 mod dead_air;
@@ -15,6 +16,7 @@ mod frame;
 pub mod icy;
 mod log;
 mod mp3;
+mod numbered;
 mod ogg;
 mod ogg_splice;
 mod one_chain;
@@ -31,6 +33,7 @@ mod ts;
 mod webm;
 mod webm_splice;
 
+pub use backlog::Backlog;
 pub use change::{Chain, Change};
 pub use codec::Container;
 pub use dead_air::DeadAir;
@@ -39,7 +42,8 @@ pub use encoding::Encoding;
 pub use error::LogError;
 pub use follow::Format;
 pub use frame::{Cut, Frame, FrameKind, Position};
-pub use log::{EpochStart, JoinPoint, LogLimits, MountLog};
+pub use log::{EpochStart, JoinPoint, LogLimits, MountLog, Progress};
+pub use numbered::{Numbered, NumberedError, Piece};
 pub use one_chain::OneChain;
 pub use overlap::Overlap;
 pub use parser::Parser;

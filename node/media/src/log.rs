@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Frame, FrameKind, LogError, Position};
 
 mod epoch;
+mod progress;
 mod read;
 
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod laws;
 mod tests;
 
 use epoch::Epoch;
+pub use progress::Progress;
 
 /// Epochs that have begun and have no frames yet: one each time that a source comes and goes without sending any. Of
 /// more, the oldest are forgotten; a follower that gets frames of one begins it anew.
@@ -66,6 +68,9 @@ pub struct MountLog {
     frames: VecDeque<Frame>,
     /// Epochs of the frames that are there, and the one that has begun.
     epochs: VecDeque<Epoch>,
+    /// In order of position.
+    #[serde(default)]
+    progress: VecDeque<Progress>,
     /// The headers in force before the oldest frame.
     header: Option<Frame>,
     /// The title in force.
@@ -97,6 +102,7 @@ impl MountLog {
             limits,
             frames: VecDeque::new(),
             epochs: VecDeque::new(),
+            progress: VecDeque::new(),
             header: None,
             title: None,
             newest: None,

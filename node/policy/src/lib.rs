@@ -38,6 +38,7 @@ pub mod relay;
 pub mod route;
 #[cfg(feature = "sample")]
 pub mod sample;
+pub mod sender;
 pub mod sent_away;
 pub mod settings;
 pub mod status_json;

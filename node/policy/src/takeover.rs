@@ -52,6 +52,30 @@ pub fn may_be_back(holder: &Origin, newcomer: &Origin) -> bool {
     (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
 }
 
+/// Whether a newcomer surely is the source that holds the mount: both number their frames, under one name.
+#[must_use]
+pub fn is_same_sender(holder: &Origin, newcomer: &Origin) -> bool {
+    holder.dj == newcomer.dj && holder.sender.zip(newcomer.sender).is_some_and(|(one, other)| one.id == other.id)
+}
+
+/// Whether it is that, by a later connection: it has left the other, and nobody needs to be asked.
+#[must_use]
+pub fn has_moved(holder: &Origin, newcomer: &Origin) -> bool {
+    is_same_sender(holder, newcomer) && holder.sender.map(|it| it.turn) < newcomer.sender.map(|it| it.turn)
+}
+
+/// What becomes of a sender that holds the mount by another connection. One that it gave up may be carried out late, and must not
+/// take the mount from its next.
+#[must_use]
+pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
+    if has_moved(newcomer, &present.origin) {
+        return Some(Decision::Busy);
+    }
+    let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
+    let why = || "its sender goes on here".to_owned();
+    has_moved(&present.origin, newcomer).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
+}
+
 /// How long a source of this codec has to send nothing before a newcomer gets its mount, in milliseconds.
 #[must_use]
 pub fn stalled_ms(codec: &str, may_be_back: bool) -> u64 {
@@ -243,5 +267,16 @@ mod tests {
         assert_eq!(decide(None, 1, None, HolderAnswer::Ended), Decision::Free);
         let endless = Claim { epoch: u64::MAX, ..claim };
         assert_eq!(decide(Some(&endless), 1, None, HolderAnswer::Ended), Decision::Busy);
+    }
+
+    #[test]
+    fn a_senders_latest_connection_has_the_mount_at_once() {
+        let of = |id, turn| Origin { sender: Some(autoradio_machine::SenderTurn { id, turn }), ..Origin::default() };
+        let present = Claim { epoch: 7, origin: of(1, 5).into() };
+        assert!(matches!(by_turn(&present, &of(1, 6)), Some(Decision::TakeOver { expected_mod_revision: 7, .. })));
+        assert_eq!(by_turn(&present, &of(1, 4)), Some(Decision::Busy));
+        for other in [of(1, 5), of(2, 6), Origin { dj: "anna".into(), ..of(1, 6) }, Origin::default()] {
+            assert_eq!(by_turn(&present, &other), None, "{other:?}");
+        }
     }
 }

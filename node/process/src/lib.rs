@@ -8,6 +8,7 @@ pub mod inherited;
 pub mod lasting;
 pub mod life;
 pub mod open_files;
+pub mod pace;
 pub mod parcel;
 pub mod port_owner;
 pub mod port_service;

@@ -71,7 +71,9 @@ pub use level::Level;
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
 pub use mount::{MOUNTS_PREFIX, Mount, MountName};
-pub use origin::{FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, claim_origin, origin_key, release_origin};
+pub use origin::{
+    FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
+};
 pub use quota::{Admission, OWN_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
 pub use refusal::Refusal;
 pub use relay::Relay;

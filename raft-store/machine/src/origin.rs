@@ -34,6 +34,19 @@ pub struct Origin {
     /// The dj that sends; empty for the mount's own user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dj: String,
+    /// Who the source is, if it numbers its frames.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sender: Option<SenderTurn>,
+}
+
+/// One connection of a sender that numbers its frames.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SenderTurn {
+    /// Random, and the same for as long as its process lives; hex in JSON.
+    #[serde(with = "crate::hex_serde")]
+    pub id: u64,
+    /// One more with each connection.
+    pub turn: u64,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde's form")]

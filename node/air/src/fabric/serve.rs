@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
-use super::wire::{position_from_wire, position_to_wire, sound_bytes, to_wire};
+use super::wire::{position_from_wire, position_to_wire, progress_to_wire, sound_bytes, to_wire};
 use crate::{context::Context, onair::LiveMount};
 
 /// Frames sent at once; a subscriber that resumes far back gets several of these.
@@ -135,6 +135,7 @@ async fn copy(live: &LiveMount, mut after: Option<Position>, sender: &mpsc::Send
 fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
     let mut batches: Vec<FrameBatch> = Vec::new();
     let mut epoch = None;
+    let last = frames.last().map(|frame| frame.position).unwrap_or_default();
     for frame in frames {
         if epoch != Some(frame.position.epoch) {
             epoch = Some(frame.position.epoch);
@@ -150,6 +151,7 @@ fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
                 continues: start.and_then(|s| s.continues).map(position_to_wire),
                 title: (first && batches.is_empty()).then(|| log.title()).flatten(),
                 frames: Vec::new(),
+                progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
             });
         }
         let batch = batches.last_mut().expect("one was pushed for the first frame");

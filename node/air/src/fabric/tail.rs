@@ -5,9 +5,13 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_policy::takeover::HolderAnswer;
+use autoradio_policy::{fitness::is_alive, takeover::HolderAnswer};
+use autoradio_process::backoff::Backoff;
 use autoradio_proto::peer::{HeadReply, HeadRequest};
-use tokio::task::JoinSet;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::{
     Fabric,
@@ -23,8 +27,13 @@ use crate::{
 const HOLDER_LIMIT: Duration = Duration::from_millis(500);
 /// How long the other nodes are asked for the end of a mount's log.
 const HEADS_LIMIT: Duration = Duration::from_millis(300);
-/// How long fetching the missing end may take: the source waits meanwhile.
-const FETCH_LIMIT: Duration = Duration::from_millis(700);
+/// The same before an epoch begins, for nodes that were heard of late. One that is only busy may have frames that nobody else has, and
+/// its listeners would hear them twice; all others have cushions for longer than this.
+const LIVING_LIMIT: Duration = Duration::from_secs(2);
+/// Before such a node is asked again, whose connection broke: the first wait, and the longest.
+const ASK_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+/// How long fetching the missing end may take, which is a whole log where this node had none: the source waits meanwhile.
+const FETCH_LIMIT: Duration = Duration::from_secs(2);
 
 #[async_trait::async_trait]
 impl Elsewhere for Fabric {
@@ -32,8 +41,8 @@ impl Elsewhere for Fabric {
         ask_holder(self.ctx(), node, live).await
     }
 
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64) {
-        fetch_tail(self.ctx(), live, epoch).await;
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>) {
+        fetch_tail(self.ctx(), live, epoch, gone).await;
     }
 }
 
@@ -84,9 +93,21 @@ pub(super) async fn end_of(ctx: &Context, node: NodeId, live: &LiveMount) -> Opt
     head(ctx, node, request(live, 0), HEADS_LIMIT).await.ok()?.newest.map(position_from_wire)
 }
 
-/// Fetches the frames of former epochs that another node has and this one lacks, within a second.
-async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64) {
-    let Some((node, newest)) = furthest_before(ctx, live, epoch).await else { return };
+/// Fetches the frames of former epochs that another node has and this one lacks.
+async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>) {
+    let view = ctx.view.now();
+    let limit = |node| match gone {
+        Some((gone, limit)) if gone == node => limit,
+        _ if is_alive(&view, node) => LIVING_LIMIT,
+        _ => HEADS_LIMIT,
+    };
+    let mut heads = heads(ctx, live, epoch, others(ctx).map(|node| (node, limit(node)))).await;
+    if gone.is_some_and(|(gone, _)| heads.iter().all(|(_, node)| *node != gone)) {
+        // It was not told to end, and may have fed the others until they heard of the claim.
+        let again: Vec<_> = heads.iter().map(|(_, node)| (*node, HEADS_LIMIT)).collect();
+        heads.extend(self::heads(ctx, live, epoch, again.into_iter()).await);
+    }
+    let Some((node, newest)) = beyond(live, heads) else { return };
     let fetched = tokio::time::timeout(FETCH_LIMIT, fetch(ctx, live, node, newest)).await;
     let reached = live.newest() >= Some(newest);
     if !reached {
@@ -96,20 +117,41 @@ async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64) {
 
 /// The node whose log goes furthest beyond this one's.
 pub(super) async fn furthest(ctx: &Context, live: &LiveMount) -> Option<(NodeId, Position)> {
-    furthest_before(ctx, live, 0).await
+    beyond(live, heads(ctx, live, 0, others(ctx).map(|node| (node, HEADS_LIMIT))).await)
 }
 
-/// The same, once nothing more comes of the epochs before this one.
-async fn furthest_before(ctx: &Context, live: &LiveMount, epoch: u64) -> Option<(NodeId, Position)> {
+fn others(ctx: &Context) -> impl Iterator<Item = NodeId> + Send + use<> {
     let view = ctx.view.now();
-    let mut asked = JoinSet::new();
-    for node in view.catalog.members.keys().copied().filter(|id| *id != view.me) {
-        let (ctx, request) = (ctx.clone(), request(live, epoch));
-        asked.spawn(async move { Some((node, head(&ctx, node, request, HEADS_LIMIT).await.ok()?.newest?)) });
-    }
-    let heads = asked.join_all().await.into_iter().flatten();
-    let best = heads.map(|(node, newest)| (position_from_wire(newest), node)).max()?;
+    view.catalog.members.keys().copied().filter(|id| *id != view.me).collect::<Vec<_>>().into_iter()
+}
+
+fn beyond(live: &LiveMount, heads: Vec<(Position, NodeId)>) -> Option<(NodeId, Position)> {
+    let best = heads.into_iter().max()?;
     (Some(best.0) > live.newest()).then_some((best.1, best.0))
+}
+
+/// Where the logs of those nodes end that say so, each within its time; nothing more comes there of the epochs before this one.
+async fn heads(
+    ctx: &Context,
+    live: &LiveMount,
+    epoch: u64,
+    nodes: impl Iterator<Item = (NodeId, Duration)>,
+) -> Vec<(Position, NodeId)> {
+    let mut asked = JoinSet::new();
+    for (node, limit) in nodes {
+        let (ctx, request, until) = (ctx.clone(), request(live, epoch), Instant::now() + limit);
+        asked.spawn(async move {
+            let mut backoff = Backoff::new(ASK_EVERY.0, ASK_EVERY.1);
+            loop {
+                match head(&ctx, node, request.clone(), until.saturating_duration_since(Instant::now())).await {
+                    Ok(reply) => return Some((position_from_wire(reply.newest?), node)),
+                    Err(NoHead::Silent) if limit > HEADS_LIMIT && Instant::now() < until => sleep(backoff.step()).await,
+                    Err(_) => return None,
+                }
+            }
+        });
+    }
+    asked.join_all().await.into_iter().flatten().collect()
 }
 
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, upto: Position) -> Result<(), tonic::Status> {

@@ -1,6 +1,6 @@
 //! Frames and positions as the peer service carries them.
 
-use autoradio_media::{Frame, FrameKind, Position};
+use autoradio_media::{Frame, FrameKind, Position, Progress};
 use autoradio_proto::peer;
 
 /// A frame for the wire.
@@ -38,6 +38,14 @@ pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
 /// The bytes of the frames in a batch.
 pub(super) fn sound_bytes(batch: &peer::FrameBatch) -> u64 {
     batch.frames.iter().map(|frame| frame.data.len() as u64).sum()
+}
+
+pub(super) fn progress_to_wire(Progress { position, sender, next }: Progress) -> peer::Progress {
+    peer::Progress { position: Some(position_to_wire(position)), sender, next }
+}
+
+pub(super) fn progress_from_wire(peer::Progress { position, sender, next }: peer::Progress) -> Option<Progress> {
+    Some(Progress { position: position_from_wire(position?), sender, next })
 }
 
 pub(super) fn position_to_wire(position: Position) -> peer::Position {

@@ -20,6 +20,7 @@ mod player;
 mod playlist;
 mod redirect;
 mod renew;
+mod sender;
 mod source;
 mod tls;
 mod transport;

@@ -6,7 +6,8 @@ use autoradio_machine::{Catalog, MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_policy::{
     answer::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
     fitness::fitness,
-    takeover::may_return,
+    sender::{SWITCHED, sender_of},
+    takeover::{is_same_sender, may_return},
 };
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
@@ -18,7 +19,7 @@ use super::{
     auth::Sender,
     carry_over,
     connection::{self, Front, Request},
-    date, liveness,
+    date, liveness, sender,
     transport::Transport,
 };
 use crate::{
@@ -56,8 +57,12 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
             return request.refuse(&refuse).await;
         }
     };
-    let Request { mut stream, from, head, rest, mut visit, .. } = request;
-    let answer = if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK };
+    let Request { mut stream, from, client, head, rest, mut visit, .. } = request;
+    let answer = match origin.sender {
+        Some(_) => SWITCHED,
+        None if head.expects_continue() => SOURCE_CONTINUE,
+        None => SOURCE_OK,
+    };
     let answered = timeout(ANSWER_LIMIT, async {
         stream.write_all(answer).await?;
         stream.flush().await
@@ -78,7 +83,10 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
         None => tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: a source of a higher priority is on air"),
     }
     let body = Body::new(&head, rest);
-    let pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
+    let mut pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
+    if let Some(reports) = pump.number() {
+        return sender::run(&ctx, (mount, client), stream, (pump, body), (titles, reports)).await;
+    }
     run(&ctx, (mount, from), stream, (pump.with_metaint(head.metaint_bytes()), body), titles).await
 }
 
@@ -186,7 +194,6 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
     // Until the bytes say what it is.
     let content_type = head.content_type().unwrap_or_else(|| "audio/mpeg".into());
     let live = ctx.on_air.open(mount, &ctx.raft.catalog());
-    let (seat, titles) = seat(ctx, sender.priority);
     let origin = Origin {
         node: ctx.raft.node_id(),
         content_type,
@@ -196,13 +203,19 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
         since_ms: Some(ctx.peers.keyring().time().now_ms()),
         priority: sender.priority,
         dj: sender.dj,
+        sender: sender_of(head),
     };
     let catalog = ctx.raft.catalog();
-    let origin = match &transcoder {
+    let mut origin = match &transcoder {
         Some(made) => transcoded(origin, made.source(), &catalog),
         None => origin,
     };
     let present = catalog.origins.get(mount);
+    if let Some(own) = present.filter(|claim| is_same_sender(&claim.origin, &origin)) {
+        // A takeover lasts as long as its source, over however many connections.
+        origin.priority = origin.priority.max(own.origin.priority);
+    }
+    let (seat, titles) = seat(ctx, origin.priority);
     let is_higher = present.is_some_and(|claim| claim.origin.priority > origin.priority);
     if is_higher && !may_return(&ctx.view.now(), present, &origin) {
         return Ok(Admitted { live, seat, titles, origin, login, on_air: None, transcoder });

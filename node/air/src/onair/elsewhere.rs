@@ -1,6 +1,6 @@
 //! What the other nodes know of a mount. The front asks, the fabric answers; they meet here.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
 use autoradio_policy::takeover::HolderAnswer;
@@ -12,6 +12,7 @@ use super::LiveMount;
 pub trait Elsewhere: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer;
-    /// Ends former epochs for one that was claimed, and fetches their frames that another node has and this one lacks.
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64);
+    /// Ends former epochs for one that was claimed, and fetches their frames that another node has and this one lacks. `gone` is a
+    /// node that may well be dead, and how long it is waited for.
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>);
 }

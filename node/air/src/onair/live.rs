@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
-use autoradio_media::{EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Splicer, Title};
+use autoradio_media::{EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title};
 use autoradio_policy::MountLoad;
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
@@ -249,6 +249,13 @@ impl LiveMount {
         }
         self.appended.send_modify(|n| *n += 1);
         result
+    }
+
+    /// Takes in how far a sender has come with frames that are about to be appended.
+    pub fn mark_progress(&self, marks: impl IntoIterator<Item = Progress>) {
+        for mark in marks {
+            self.log.write().expect(UNPOISONED).mark_progress(mark);
+        }
     }
 
     /// How often frames came again after it was not live, or after some that were lost.

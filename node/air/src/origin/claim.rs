@@ -9,7 +9,8 @@ use autoradio_machine::{
 use autoradio_policy::{
     answer::Refuse,
     takeover::{
-        Decision, HolderAnswer, RESTART_KEY, by_priority, decide, is_mute, may_be_back, outlives_restart, stalled_ms,
+        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, decide, has_moved, is_mute, may_be_back,
+        outlives_restart, stalled_ms,
     },
     transcode::by_lease,
 };
@@ -27,6 +28,8 @@ use crate::{
 const TRIES: usize = 3;
 /// Before a holder that did not answer is asked again.
 const ASK_EVERY: Duration = Duration::from_millis(100);
+/// How long a holder whose source has left it is waited for: a LAN answers in a millisecond, another continent in 300.
+const FORMER_LIMIT: Duration = Duration::from_millis(300);
 /// How long a node that has just started, or lost its lease, is given to get one.
 const LEASE_LIMIT: Duration = Duration::from_secs(2);
 /// How long giving a claim back may take; the sweep tries again.
@@ -41,6 +44,8 @@ pub(crate) struct Held {
     pub(crate) epoch: u64,
     /// The lease that it hangs on.
     pub(crate) lease: LeaseId,
+    /// The holder before, unless it is known to live, and how long it is still to be waited for.
+    pub(crate) gone: Option<(NodeId, Duration)>,
 }
 
 /// Claims mounts for this node. Cheap to clone.
@@ -89,9 +94,12 @@ pub(crate) async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origi
             // Another holds it by now.
             Decision::AskAgain => continue,
         };
-        let lease = lease(ctx).await?;
-        let txn = claim_origin(mount, expected, origin, lease);
-        let proposed = propose(ctx, Command::Txn(txn)).await;
+        let claimed = async {
+            let lease = lease(ctx).await?;
+            Ok((lease, propose(ctx, Command::Txn(claim_origin(mount, expected, origin, lease))).await))
+        };
+        let (claimed, gone) = tokio::join!(claimed, gone(claims, live, present.as_ref(), origin));
+        let (lease, proposed) = claimed?;
         if proposed.as_ref().is_err_and(|error| matches!(error.refusal(), Some(Refusal::LeaseNotFound))) {
             // This node was cut off, and has not heard yet that its lease is gone: another comes at once.
             let _another = timeout(LEASE_LIMIT, ctx.raft.watch_node_lease().until(|now| *now != Some(lease))).await;
@@ -101,7 +109,7 @@ pub(crate) async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origi
         match proposed.response {
             Response::Txn { succeeded: true, .. } => {
                 let epoch = u64::try_from(proposed.revision).unwrap_or_default();
-                return Ok(Held { epoch, lease });
+                return Ok(Held { epoch, lease, gone });
             }
             // Another claim came between: it is in the catalog now, as the proposal was applied here.
             Response::Txn { .. } => {}
@@ -109,6 +117,25 @@ pub(crate) async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origi
         }
     }
     Err(Refuse::MountInUse)
+}
+
+/// What [`Held::gone`] says. Where a sender has moved, nobody has asked the holder yet: that is done while the claim is made, which
+/// may take an election, and not after it.
+async fn gone(
+    claims: &Claims,
+    live: &LiveMount,
+    present: Option<&Claim>,
+    newcomer: &Origin,
+) -> Option<(NodeId, Duration)> {
+    let holder = &present.filter(|claim| claim.origin.node != newcomer.node)?.origin;
+    if !has_moved(holder, newcomer) {
+        return Some((holder.node, FORMER_LIMIT));
+    }
+    match timeout(FORMER_LIMIT, claims.elsewhere().ask_holder(holder.node, live)).await {
+        Ok(HolderAnswer::Answered { .. }) => None,
+        Ok(_) => Some((holder.node, FORMER_LIMIT)),
+        Err(_) => Some((holder.node, Duration::ZERO)),
+    }
 }
 
 /// Proposes a claim; anew where another node leads meanwhile. A leader that died without a word would be waited for
@@ -129,7 +156,7 @@ async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newc
     let me = ctx.raft.node_id();
     let Some(present) = claim else { return Decision::Free };
     let by_lease = || by_lease(&ctx.raft.catalog(), live.name(), present, newcomer);
-    if let Some(over) = by_priority(present, newcomer).or_else(by_lease) {
+    if let Some(over) = by_turn(present, newcomer).or_else(|| by_priority(present, newcomer)).or_else(by_lease) {
         return over;
     }
     let holder = present.origin.node;

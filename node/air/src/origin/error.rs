@@ -1,5 +1,6 @@
 //! Why no more of a source's body comes.
 
+use autoradio_media::NumberedError;
 use autoradio_policy::chunked::ChunkedError;
 
 /// Why no more of a source's body comes.
@@ -11,4 +12,7 @@ pub(crate) enum BodyError {
     /// Its framing.
     #[error("the source's body is damaged: {0}")]
     Chunked(#[from] ChunkedError),
+    /// Its numbered frames.
+    #[error("the source's body is damaged: {0}")]
+    Numbered(NumberedError),
 }

@@ -5,7 +5,6 @@ mod body;
 mod claim;
 mod error;
 mod health;
-mod pace;
 mod place;
 mod pump;
 mod silence_meter;

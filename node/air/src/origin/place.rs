@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::Origin;
 use autoradio_policy::{
     answer::Refuse,
-    takeover::{may_be_back, stalled_ms},
+    takeover::{has_moved, may_be_back, stalled_ms},
 };
 use tokio::time::{sleep, timeout};
 
@@ -60,8 +60,10 @@ async fn place(ctx: &Context, live: &Arc<LiveMount>, newcomer: &Origin, seat: &S
         let waited = clock.now().saturating_sub(began);
         let Some(idle) = live.source().map(|source| source.idle) else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
+        let has_moved = holder.as_ref().is_some_and(|claim| has_moved(&claim.origin, newcomer));
         let may_be_back = holder.is_some_and(|claim| may_be_back(&claim.origin, newcomer));
-        if idle >= Duration::from_millis(stalled_ms(&live.codec(), may_be_back || newcomer.is_fallback())) {
+        let stalled = Duration::from_millis(stalled_ms(&live.codec(), may_be_back || newcomer.is_fallback()));
+        if has_moved || idle >= stalled {
             live.stop_source();
             break;
         }

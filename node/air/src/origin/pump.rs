@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::{Catalog, Origin};
 use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, Unplayable, icy::IcyExtractor};
 use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
+use autoradio_process::pace::Pace;
 use autoradio_watched::News;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,17 +16,19 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{Body, Claims, Held, Standing, Writer, health::Health, pace::Pace, seize};
+use super::{Body, Claims, Held, Standing, Writer, health::Health, seize};
 use crate::onair::{LiveMount, Seat, SourceHandle};
 
 mod ended;
 mod limits;
+mod numbered;
 mod saved;
 mod titles;
 
 pub(crate) use ended::Ended;
 use limits::Junk;
 pub(crate) use limits::source_timeout;
+use numbered::Numbering;
 pub(crate) use saved::SavedPump;
 pub(crate) use titles::encode_title;
 
@@ -86,6 +89,8 @@ pub(crate) struct Pump {
     junk: Junk,
     /// Where the source sends titles within its sound.
     icy: Option<IcyExtractor>,
+    /// Where it sends frames with numbers.
+    numbering: Option<Numbering>,
     heard: Duration,
 }
 
@@ -129,6 +134,7 @@ impl Pump {
             resume: Instant::now(),
             junk: Junk::default(),
             icy: None,
+            numbering: None,
             heard: now,
         }
     }
@@ -180,10 +186,10 @@ impl Pump {
             tokio::select! {
                 () = sleep(pause), if !pause.is_zero() => self.received(),
                 read = body.next(stream), if pause.is_zero() => match read {
-                    Ok(Some(data)) => {
-                        self.take_with_titles(&data);
-                        came = true;
-                    }
+                    Ok(Some(data)) => match self.take_read(&data) {
+                        Some(ended) => return ended,
+                        None => came = true,
+                    },
                     Ok(None) => {
                         let was_junk = self.parser.is_none() && self.detector.skipped_bytes() > 0;
                         self.finish();
@@ -196,8 +202,7 @@ impl Pump {
                 },
                 Some(title) = titles.recv() => self.title(&title),
                 () = stop.cancelled() => return Ended::Stopped,
-                // Another station can be asked again at any time.
-                () = aside.cancelled(), if self.origin.is_relay() && !self.health.is_dead_air() => return Ended::Overtaken,
+                () = aside.cancelled(), if self.comes_back_by_itself() => return Ended::Overtaken,
                 () = aside.cancelled() => self.give_way("another source came to this node"),
                 // What is held may be new after all, though nothing more comes for a while.
                 () = sleep(look) => if self.overlap.is_some() { self.go_on(Vec::new()) },
@@ -216,6 +221,7 @@ impl Pump {
                 Some(Standing::Overtaken(priority)) if priority == self.origin.priority || self.origin.is_relay() => {
                     return Ended::Overtaken;
                 }
+                Some(Standing::Overtaken(_)) if self.comes_back_by_itself() => return Ended::Overtaken,
                 Some(Standing::Overtaken(_)) => self.give_way("another source took the mount over"),
                 Some(Standing::Lost) => match stop.run_until_cancelled(self.claim_anew()).await {
                     Some(Ok(())) => {}
@@ -364,6 +370,8 @@ impl Pump {
 
     fn finish(&mut self) {
         let mut cuts = match &mut self.parser {
+            // Its frames are in the log as they came.
+            _ if self.numbering.is_some() => return,
             Some(parser) => parser.finish(),
             None => {
                 let detected = self.detector.finish();

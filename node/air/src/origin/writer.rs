@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Cut, Frame, Joint, Splicer};
+use autoradio_media::{Cut, Frame, Joint, Progress, Splicer};
 use autoradio_policy::answer::Refuse;
 use autoradio_process::backoff::Backoff;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -28,6 +28,14 @@ pub(crate) enum Standing {
     Lost,
 }
 
+/// How far a sender that numbers its frames has come, before the piece that is being put into the log and after it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Count {
+    pub(super) sender: u64,
+    pub(super) before: u64,
+    pub(super) after: u64,
+}
+
 /// Puts frames into a mount's log under this node's claim.
 pub(crate) struct Writer {
     claims: Claims,
@@ -40,6 +48,7 @@ pub(crate) struct Writer {
     /// One that came before the first frame.
     first_title: Option<String>,
     joint_told: bool,
+    count: Option<Count>,
 }
 
 impl Writer {
@@ -51,11 +60,11 @@ impl Writer {
         origin: Origin,
         held: Held,
     ) -> Self {
-        claims.elsewhere().fetch_tail(live, held.epoch).await;
+        claims.elsewhere().fetch_tail(live, held.epoch, held.gone).await;
         live.fence(held.epoch);
         handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
-        Self { claims, live, handle, origin, held, splicer: None, first_title: None, joint_told: false }
+        Self { claims, live, handle, origin, held, splicer: None, first_title: None, joint_told: false, count: None }
     }
 
     pub(crate) fn epoch(&self) -> u64 {
@@ -87,6 +96,11 @@ impl Writer {
         splicer.renew(self.held.epoch);
         self.joint_told = splicer.joint().is_some();
         self.splicer = Some(splicer);
+    }
+
+    /// Says which of a sender's pieces comes next, alone.
+    pub(super) fn count(&mut self, count: Count) {
+        self.count = Some(count);
     }
 
     /// What another writer can go on with.
@@ -169,7 +183,14 @@ impl Writer {
         Ok(())
     }
 
-    fn put(&self, frames: Vec<Frame>) {
+    fn put(&mut self, frames: Vec<Frame>) {
+        if let Some(Count { sender, before, after }) = self.count {
+            // What the splicer puts in front of a piece is not that piece.
+            let next = |at| if at + 1 == frames.len() { after } else { before };
+            let mark = |(at, frame): (usize, &Frame)| Progress { position: frame.position, sender, next: next(at) };
+            self.live.mark_progress(frames.iter().enumerate().map(mark));
+            self.count = Some(Count { sender, before: after, after });
+        }
         if let Err(error) = self.live.append(frames, None) {
             // A newer epoch came into the log: the catalog will say so in a moment, and the writer ends.
             tracing::debug!(mount = %self.live.name(), %error, "frames were not taken");

@@ -9,6 +9,8 @@ use crate::origin::BodyError;
 pub(crate) enum Ended {
     /// By itself.
     Source,
+    /// By itself, and it has said so: one that numbers its frames comes back otherwise.
+    Done,
     /// Its connection broke.
     Broke(BodyError),
     /// It sent nothing.
@@ -31,6 +33,7 @@ impl std::fmt::Display for Ended {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Source => f.write_str("the source ended"),
+            Self::Done => f.write_str("the source has sent all"),
             Self::Broke(error) => write!(f, "{error}"),
             Self::Silent => f.write_str("the source sent nothing for too long"),
             Self::Unplayable(why) => write!(f, "the source was refused: {why}"),

@@ -16,7 +16,7 @@ const DRIFT: i64 = 200;
 
 /// How far a source is ahead of time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub struct Pace {
     ahead_us: i64,
     /// How far it may be.
     ahead_us_max: i64,
@@ -27,20 +27,27 @@ pub(super) struct Pace {
 
 impl Pace {
     /// For a source that begins now.
-    pub(super) fn new(now: Instant) -> Self {
+    #[must_use]
+    pub fn new(now: Instant) -> Self {
         Self { ahead_us: 0, ahead_us_max: AHEAD_US_MAX, drift: DRIFT, at: now }
     }
 
     /// For one that may only be so far ahead of time, and is read evenly then though it comes in large pieces.
-    pub(super) fn even(now: Instant, ahead: Duration) -> Self {
+    #[must_use]
+    pub fn even(now: Instant, ahead: Duration) -> Self {
         let ahead_us_max = i64::try_from(ahead.as_micros()).unwrap_or(i64::MAX).min(AHEAD_US_MAX);
         // Its reserve is what is ahead: read a little too fast, that would be gone within an hour.
         Self { ahead_us_max, drift: i64::MAX, ..Self::new(now) }
     }
 
+    /// Lets it make up as much as one whose line stood still.
+    pub fn make_up(&mut self) {
+        self.ahead_us = -BEHIND_US_MAX;
+    }
+
     /// Frames came that play so long, in microseconds; how long to wait before more is read. Frames that do not say how long they
     /// play are never waited for.
-    pub(super) fn take(&mut self, now: Instant, durations_us: impl Iterator<Item = u32>) -> Duration {
+    pub fn take(&mut self, now: Instant, durations_us: impl Iterator<Item = u32>) -> Duration {
         let passed = i64::try_from(now.saturating_duration_since(self.at).as_micros()).unwrap_or(i64::MAX);
         let passed = passed.saturating_add(passed / self.drift);
         let plays: i64 = durations_us.map(|us| i64::from(us).min(FRAME_US_MAX)).sum();
@@ -80,6 +87,15 @@ mod tests {
         // Its line stood still, and half a minute comes at once.
         let later = began + Duration::from_secs(200_000);
         assert_eq!(read(&mut pace, later, 30, 0), Duration::ZERO);
+    }
+
+    #[test]
+    fn who_comes_back_with_half_a_minute_is_read_at_once() {
+        let began = Instant::now();
+        let mut pace = Pace::new(began);
+        pace.make_up();
+        assert_eq!(read(&mut pace, began, 30, 0), Duration::ZERO);
+        assert!(read(&mut pace, began, 100, 0) > Duration::from_secs(70), "and no more than that");
     }
 
     /// Players of a stream that came each ten seconds ran dry between two pieces.

@@ -1,0 +1,127 @@
+//! What is kept, and that a stream which goes on at any frame is the same stream.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::{
+    EpochStart, LogLimits, MountLog, Parser, Splicer,
+    flac::tests::flac,
+    ogg::tests::opus,
+    webm::testing::{audio_clusters, audio_track, header},
+};
+
+fn cut(kind: FrameKind, name: u8) -> Piece {
+    let duration_us = if kind == FrameKind::Header { 0 } else { 1_000_000 };
+    Piece::Cut(Cut { kind, duration_us, data: vec![name].into() })
+}
+
+fn seconds(backlog: &Backlog) -> [u64; 3] {
+    [backlog.sent_us(), backlog.behind_us(), backlog.lost_us()].map(|us| us / 1_000_000)
+}
+
+#[test]
+fn it_goes_on_where_the_log_ends_and_not_where_a_dead_node_said() {
+    let mut backlog = Backlog::new(100);
+    (0..10).for_each(|n| backlog.push(cut(FrameKind::Join, n)));
+    backlog.acknowledge(108);
+    assert_eq!(seconds(&backlog), [8, 2, 0]);
+    assert_eq!(backlog.resume(None).1, 108, "where no log knows of it");
+    assert_eq!((backlog.resume(Some(105)).1, seconds(&backlog)), (105, [5, 5, 0]));
+    assert_eq!(backlog.get(105), Some(Numbered { next: 106, piece: cut(FrameKind::Join, 5) }));
+    assert_eq!(backlog.resume(Some(3)).1, 100, "the log has the stream before");
+    assert_eq!(backlog.resume(Some(u64::MAX)).1, 110);
+}
+
+#[test]
+fn after_more_than_half_a_minute_it_goes_on_where_a_listener_can_with_what_is_in_force() {
+    let (mut backlog, title) = (Backlog::new(0), Piece::Title("A".into()));
+    [title.clone(), cut(FrameKind::Header, 0)].into_iter().for_each(|piece| backlog.push(piece));
+    for n in 2..42 {
+        assert_eq!(backlog.is_full(), n > 17);
+        backlog.push(cut(if n % 5 == 0 { FrameKind::Join } else { FrameKind::Continue }, n));
+    }
+    assert_eq!((seconds(&backlog), backlog.get(11)), ([0, 30, 10], None));
+    let again = [title, cut(FrameKind::Header, 0)].map(|piece| Numbered { next: 15, piece });
+    assert_eq!(backlog.resume(Some(4)), (again.to_vec(), 15));
+    assert_eq!(seconds(&backlog), [0, 27, 13]);
+}
+
+#[test]
+fn what_does_not_play_is_bounded_too() {
+    let mut backlog = Backlog::new(0);
+    (0..300).for_each(|_| backlog.push(Piece::Title("a".repeat(64 * 1024))));
+    assert!(backlog.pieces.len() < 192, "{}", backlog.pieces.len());
+}
+
+/// What listeners get, where a new origin begins before each of these pieces.
+fn heard(content_type: &str, pieces: &[Piece], origins: impl Iterator<Item = u64>) -> Vec<u8> {
+    let (mut backlog, mut log) = (Backlog::new(0), MountLog::new(LogLimits::default()));
+    pieces.iter().for_each(|piece| backlog.push(piece.clone()));
+    let origins: Vec<u64> = [0].into_iter().chain(origins).chain([backlog.end()]).collect();
+    for (epoch, span) in (1..).zip(origins.windows(2)) {
+        let mut splicer = Splicer::new(epoch, content_type, &log);
+        log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+        let (again, next) = backlog.resume(Some(span[0]));
+        for message in again.into_iter().chain((next..span[1]).filter_map(|number| backlog.get(number))) {
+            let frames = match message.piece {
+                Piece::Cut(cut) => splicer.push(cut),
+                Piece::Title(title) => vec![splicer.title(&title)],
+                Piece::End => Vec::new(),
+            };
+            frames.into_iter().for_each(|frame| log.append(frame).unwrap());
+        }
+    }
+    log.frames().filter(|frame| frame.kind != FrameKind::Title).flat_map(|frame| frame.data.to_vec()).collect()
+}
+
+/// Streams whose frames the splicer writes anew, with titles from within and from outside.
+fn streams() -> [(&'static str, Vec<Piece>); 3] {
+    let pieces = |content_type, bytes: Vec<u8>| {
+        let mut parser = Parser::new(content_type);
+        [parser.push(&bytes.into()), parser.finish()].concat().into_iter().map(Piece::Cut).collect::<Vec<_>>()
+    };
+    let song = |serial, title: &str| {
+        [vec![Piece::Title(title.into())], pieces("audio/ogg", opus(serial, title, 6).into())].concat()
+    };
+    let mut ogg = [song(7, "a"), song(17, "b")].concat();
+    ogg.insert(4, Piece::Title("from outside".into()));
+    let webm = [header(&[&audio_track(1, "A_OPUS", b"head")]), audio_clusters(0, 2)].concat();
+    [("audio/ogg", ogg), ("audio/flac", pieces("audio/flac", flac(12))), ("audio/webm", pieces("audio/webm", webm))]
+}
+
+#[test]
+fn listeners_get_the_same_bytes_wherever_the_origin_dies() {
+    for (content_type, pieces) in streams() {
+        let whole = heard(content_type, &pieces, 0..0);
+        assert!(pieces.len() > 10 && whole.len() > 150, "{content_type}");
+        for at in 1..pieces.len() as u64 {
+            assert!(heard(content_type, &pieces, at..at + 1) == whole, "{content_type} before piece {at}");
+        }
+        assert!(heard(content_type, &pieces, 1..pieces.len() as u64) == whole, "{content_type} before each piece");
+    }
+}
+
+proptest! {
+    /// A node takes a sender's frames as they are: no parser of its own stands before the splicer.
+    #[test]
+    fn damaged_frames_make_no_panic(
+        which in 0..3usize,
+        damages in prop::collection::vec((any::<prop::sample::Index>(), 0..64usize, any::<u8>(), 0..8u8), 1..12),
+        origin in 1..10u64,
+    ) {
+        let (content_type, mut pieces) = streams()[which].clone();
+        for (piece, at, byte, how) in damages {
+            let Piece::Cut(cut) = piece.get_mut(&mut pieces) else { continue };
+            let mut data = cut.data.to_vec();
+            match how {
+                0 => data.truncate(at),
+                1 => cut.kind = FrameKind::Header,
+                2 => cut.kind = FrameKind::Join,
+                3 => data.iter_mut().skip(at).take(8).for_each(|it| *it = byte | 0x7f),
+                _ => data.iter_mut().skip(at).take(1).for_each(|it| *it = byte),
+            }
+            cut.data = data.into();
+        }
+        heard(content_type, &pieces, origin..origin + 1);
+    }
+}

@@ -1,0 +1,97 @@
+//! How far a sender that numbers its frames had come with each frame of the log.
+
+use serde::{Deserialize, Serialize};
+
+use super::MountLog;
+use crate::Position;
+
+/// Marks of frames that have not come: those of a few batches, if each frame had one.
+const AHEAD_MAX: usize = 4_096;
+
+/// With the frame at `position`, the log has all that a sender numbered below `next`. Each further frame of the epoch is one more, up
+/// to the next mark: so there is one where an epoch begins, and where the splicer adds or leaves out a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// The frame.
+    pub position: Position,
+    /// The sender.
+    pub sender: u64,
+    /// The number of the piece that it has to go on with.
+    pub next: u64,
+}
+
+impl MountLog {
+    /// Takes in a mark, before its frame is appended. One that follows from those before is not kept.
+    pub fn mark_progress(&mut self, mark: Progress) {
+        let oldest = self.oldest();
+        while self.progress.get(1).is_some_and(|second| Some(second.position) <= oldest) {
+            self.progress.pop_front();
+        }
+        let at = self.progress.partition_point(|known| known.position < mark.position);
+        if self.progress_at(mark.position) != Some(mark) && self.progress.len() < self.frames.len() + AHEAD_MAX {
+            self.progress.insert(at, mark);
+        }
+    }
+
+    fn progress_at(&self, position: Position) -> Option<Progress> {
+        let after = self.progress.partition_point(|known| known.position <= position);
+        let mark = self.progress.get(after.checked_sub(1)?).filter(|mark| mark.position.epoch == position.epoch)?;
+        Some(Progress { position, next: mark.next.saturating_add(position.seq - mark.position.seq), ..*mark })
+    }
+
+    /// The marks that another log needs with the frames of an epoch from `first` on, up to `last` at most.
+    #[must_use]
+    pub fn progress_between(&self, first: Position, last: Position) -> Vec<Progress> {
+        let later = self.progress.range(self.progress.partition_point(|known| known.position <= first)..);
+        let later = later.take_while(|mark| mark.position <= last && mark.position.epoch == first.epoch);
+        self.progress_at(first).into_iter().chain(later.copied()).collect()
+    }
+
+    /// The newest frame of a sender's that is there, and how far it had come with that.
+    #[must_use]
+    pub fn progress_of(&self, sender: u64) -> Option<Progress> {
+        self.frames.iter().rev().filter_map(|frame| self.progress_at(frame.position)).find(|at| at.sender == sender)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::{EpochStart, Frame, FrameKind, LogLimits};
+
+    fn append(log: &mut MountLog, epoch: u64, seq: u64, said: Option<(u64, u64)>) {
+        let position = Position { epoch, seq };
+        log.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+        said.into_iter().for_each(|(sender, next)| log.mark_progress(Progress { position, sender, next }));
+        log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::new() }).unwrap();
+    }
+
+    #[test]
+    fn a_copy_knows_how_far_the_sender_came_wherever_it_begins_and_ends() {
+        let nexts = [11, 12, 12, 12, 13, 15, 16];
+        let mut log = MountLog::new(LogLimits::default());
+        (0..).zip(nexts).for_each(|(seq, next)| append(&mut log, 3, seq, Some((9, next))));
+        assert_eq!(log.progress.len(), 4, "only where it is not one more");
+        for (first, last) in (0..7).flat_map(|first| (first..7).map(move |last| (first, last))) {
+            let mut copy = MountLog::new(LogLimits::default());
+            // Marks may come of frames that never do.
+            let marks = log.progress_between(Position { epoch: 3, seq: first }, Position { epoch: 3, seq: 6 });
+            marks.into_iter().for_each(|mark| copy.mark_progress(mark));
+            (first..=last).for_each(|seq| append(&mut copy, 3, seq, None));
+            assert_eq!(copy.progress_of(9).map(|at| at.next), Some(nexts[last as usize]), "{first} to {last}");
+        }
+    }
+
+    #[test]
+    fn it_is_known_behind_other_sources_for_as_long_as_a_frame_is_there() {
+        let mut log = MountLog::new(LogLimits::default());
+        (0..1_000).for_each(|seq| append(&mut log, 3, seq, Some((9, 2 * seq))));
+        assert!(log.progress.len() <= 42, "{} marks", log.progress.len());
+        (0..39).for_each(|seq| append(&mut log, 4, seq, None));
+        assert_eq!((log.progress_of(9).map(|at| at.next), log.progress_of(8)), (Some(1_998), None));
+        append(&mut log, 4, 39, None);
+        assert_eq!(log.progress_of(9), None);
+    }
+}

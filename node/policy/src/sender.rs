@@ -1,0 +1,202 @@
+//! What a node and a sender that numbers its frames (`radioctl send`) say to each other, beside the frames.
+//!
+//! The sender asks as a source does, for another protocol. After the 101 it sends frames, and the node [`Report`]s, one line of JSON each.
+
+use std::{collections::BTreeMap, fmt::Write, net::SocketAddr};
+
+use autoradio_machine::{Member, MountName, SenderTurn};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use crate::{
+    ClusterView,
+    balance::url_path,
+    fitness::fitness,
+    head::{MAX_ICE_VALUE_BYTES, RequestHead, bounded_text},
+    route::STREAM_PREFIX,
+};
+
+/// How often a node reports, in milliseconds: a machine that lost its power says nothing else.
+pub const REPORT_EVERY_MS: u64 = 100;
+/// A longer line is no report.
+pub const REPORT_BYTES_MAX: usize = 16 * 1024;
+/// The answer to a sender that is let in.
+pub const SWITCHED: &[u8] =
+    b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: autoradio-send/1\r\n\r\n";
+/// Addresses that a sender is told of: more than a majority of voters can lose, of both families.
+pub const ADDRESSES_MAX: usize = 16;
+const PROTOCOL: &str = "autoradio-send/1";
+
+/// What a sender asks for.
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    /// The mount.
+    pub mount: &'a MountName,
+    /// What the node is called.
+    pub host: &'a str,
+    /// User and password.
+    pub login: (&'a str, &'a str),
+    /// Who it is.
+    pub sender: SenderTurn,
+    /// The stream's MIME type.
+    pub content_type: &'a str,
+    /// What the encoder says of itself, as [`RequestHead::ice`] has it.
+    pub ice: &'a BTreeMap<String, String>,
+}
+
+impl Request<'_> {
+    /// Its head.
+    #[must_use]
+    pub fn head(&self) -> String {
+        let clean = |text| bounded_text(text, MAX_ICE_VALUE_BYTES);
+        let mut head = format!(
+            "PUT {STREAM_PREFIX}{} HTTP/1.1\r\nHost: {}\r\nAuthorization: Basic {}\r\nUser-Agent: radioctl/{}\r\n\
+             Connection: Upgrade\r\nUpgrade: {PROTOCOL}\r\nAutoradio-Sender: {:x}.{}\r\nContent-Type: {}\r\n",
+            url_path(self.mount),
+            clean(self.host),
+            STANDARD.encode(format!("{}:{}", self.login.0, self.login.1)),
+            env!("CARGO_PKG_VERSION"),
+            self.sender.id,
+            self.sender.turn,
+            clean(self.content_type),
+        );
+        for (name, value) in self.ice {
+            let _is_a_string = write!(head, "Ice-{}: {}\r\n", clean(name), clean(value));
+        }
+        head + "\r\n"
+    }
+}
+
+/// Who a source is, if it numbers its frames.
+#[must_use]
+pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
+    let (id, turn) =
+        head.header("autoradio-sender").filter(|_| head.has_token("upgrade", PROTOCOL))?.split_once('.')?;
+    Some(SenderTurn { id: u64::from_str_radix(id, 16).ok()?, turn: turn.parse().ok()? })
+}
+
+/// What a node tells a sender. Versions meet here: what is not said has its default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// The number of the first piece that the node lacks. In the first report: by its log, and `None` where that has nothing of this
+    /// sender.
+    #[serde(skip_serializing_if = "is_default")]
+    pub next: Option<u64>,
+    /// What is below this number came while another source was heard, and is never to be sent again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub passed: u64,
+    /// Whether another source is heard now.
+    #[serde(skip_serializing_if = "is_default")]
+    pub waits: bool,
+    /// Whether the node hears no majority: then the others may not hear it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub alone: bool,
+    /// The node's name, in the first report.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node: String,
+    /// Where the sender can go on, best first; now and then.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nodes: Vec<Address>,
+    /// In the last report, why the sender is not to come back.
+    #[serde(skip_serializing_if = "is_default")]
+    pub refused: String,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl Report {
+    /// As it is sent.
+    #[must_use]
+    pub fn line(&self) -> Vec<u8> {
+        let mut line = serde_json::to_vec(self).expect("a report is plain data");
+        line.push(b'\n');
+        line
+    }
+
+    /// From a line.
+    #[must_use]
+    pub fn of_line(line: &[u8]) -> Option<Self> {
+        serde_json::from_slice(line).ok()
+    }
+}
+
+/// Where a node takes sources. An address, since names are served by the very nodes that may be dead.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Address {
+    /// What it is called, also by its certificate.
+    pub host: String,
+    /// What is connected to.
+    pub at: SocketAddr,
+}
+
+/// Where nodes take sources, with TLS or without: the fit ones first.
+#[must_use]
+pub fn addresses(view: &ClusterView, is_secure: bool) -> Vec<Address> {
+    let mut members: Vec<_> = view.catalog.members.values().collect();
+    members.sort_by_key(|member| fitness(view, member.id).is_err());
+    let place = |member: &Member| {
+        if !is_secure {
+            return Some((member.name.clone(), member.public.http_port)).filter(|(_, port)| *port > 0);
+        }
+        let url = Url::parse(&view.loads.get(&member.id)?.load.https.url).ok()?;
+        Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
+    };
+    let places = members.into_iter().filter_map(|member| Some((&member.public.ips, place(member)?)));
+    let all = places.flat_map(|(ips, (host, port))| {
+        ips.iter().map(move |ip| Address { host: host.clone(), at: SocketAddr::new(*ip, port) })
+    });
+    all.take(ADDRESSES_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        example::{Example, name},
+        head::{HeadResult, parse_head},
+        route::{Route, route},
+    };
+
+    #[test]
+    fn a_senders_request_is_a_sources_that_is_never_redirected() {
+        let (mount, sender) = (name("/live.mp3"), SenderTurn { id: u64::MAX - 1, turn: 3 });
+        let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
+        let login = ("anna", "pass:word");
+        let text = Request { mount: &mount, host: "a", login, sender, content_type: "audio/aac", ice: &ice }.head();
+        let head = |text: &str| match parse_head(text.as_bytes()) {
+            HeadResult::Head { head, .. } => head,
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(route(&head(&text)), Route::Source { mount, passthrough: true });
+        assert_eq!(sender_of(&head(&text)), Some(sender));
+        assert_eq!(head(&text).basic_auth(), Some(("anna".into(), "pass:word".into())));
+        assert_eq!(head(&text).ice()["name"], "NightHost: other");
+        assert_eq!(sender_of(&head(&text.replace("send/1", "send/2"))), None);
+    }
+
+    #[test]
+    fn reports_are_short_and_bear_what_later_versions_add() {
+        let report = Report { next: Some(0), ..Report::default() };
+        assert_eq!(report.line(), b"{\"next\":0}\n");
+        assert_eq!(Report::of_line(br#"{"next":0,"later":[1]}"#), Some(report));
+    }
+
+    #[test]
+    fn who_came_with_tls_is_told_only_of_nodes_that_have_it() {
+        let mut it = Example::nodes(3);
+        for id in 1..=3 {
+            let public = &mut it.member(id).public;
+            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
+        }
+        it.member(1).drained = true;
+        it.load(2).https.url = "https://two.radio.test".into();
+        let told: Vec<_> = addresses(&it.view(), false).iter().map(|node| node.at.to_string()).collect();
+        assert_eq!(told, ["192.0.2.2:80", "192.0.2.3:80", "192.0.2.1:80"]);
+        let two = Address { host: "two.radio.test".into(), at: "192.0.2.2:443".parse().unwrap() };
+        assert_eq!(addresses(&it.view(), true), [two]);
+    }
+}
