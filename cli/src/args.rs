@@ -11,6 +11,7 @@ use crate::{
     keep::{NodeCommand, RaftCommand},
     mount_settings::{SETTINGS, Settings, TranscodeArgs},
     ops::OpsCommand,
+    send::{self, SendArgs},
 };
 
 /// What the settings are that all nodes share.
@@ -167,6 +168,9 @@ pub(crate) enum Command {
         #[arg(short, long)]
         yes: bool,
     },
+    /// Send to a mount, and go on at another node without a loss when one dies
+    #[command(after_help = send::HELP)]
+    Send(SendArgs),
     /// Who may send to a mount besides its own user, with a password of his own
     Dj {
         #[command(subcommand)]

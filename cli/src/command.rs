@@ -80,6 +80,7 @@ impl Session {
             }
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
+            Command::Send(_) => Err(CliError::Usage("send speaks to a node's front, and needs no session".into())),
             Command::Backup => self.backup().await,
             Command::Restore { file } => self.restore(file).await,
             Command::Raft(command) => self.raft(command).await,

@@ -116,6 +116,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Drain { .. }
         | Command::Undrain { .. }
         | Command::Backup
+        | Command::Send(_)
         | Command::Auth { .. }
         | Command::Audit { .. }
         | Command::Version => return None,

@@ -1,7 +1,8 @@
 //! What can go wrong: what failed, why, and what to try.
 
-use std::{io, path::PathBuf, time::Duration};
+use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 
+use autoradio_send::SendError;
 use tonic::{Code, Status};
 
 use crate::{clean, duration, exit::Exit};
@@ -59,6 +60,10 @@ pub(crate) enum CliError {
     Incomplete { what: String, lacks: &'static str },
     #[error("{path}: {reason}")]
     File { path: PathBuf, reason: String },
+    #[error("cannot listen at {at}: {error}; does an Icecast have that port? Give another, to the encoder too")]
+    Listen { at: SocketAddr, error: io::Error },
+    #[error(transparent)]
+    Send(#[from] SendError),
     #[error("cannot write the result: {0}")]
     Output(#[source] io::Error),
 }
@@ -103,7 +108,13 @@ impl CliError {
                 Exit::TimedOut
             }
             Self::Refused { status, .. } => Exit::of(status.code()),
+            Self::Send(SendError::Usage(_)) => Exit::Usage,
+            Self::Send(SendError::NotAllowed(_)) => Exit::NotAllowed,
+            Self::Send(SendError::NoMount(_)) => Exit::NotFound,
+            Self::Send(SendError::InUse) => Exit::Conflict,
             Self::NotAgreed(_)
+            | Self::Send(_)
+            | Self::Listen { .. }
             | Self::TlsFile { .. }
             | Self::NoSocket(_)
             | Self::NobodyListens(_)

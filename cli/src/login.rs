@@ -57,6 +57,11 @@ impl Login {
         Ok(Some(Self { user, password }))
     }
 
+    /// User and password.
+    pub(crate) fn into_parts(self) -> (String, String) {
+        (self.user, self.password)
+    }
+
     /// The token; none where the cluster asks nobody who he is.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Response<Bearer>, Status> {
         let request = AuthenticateRequest { name: self.user.clone(), password: self.password.clone() };

@@ -24,6 +24,7 @@ mod progress;
 mod render;
 mod route;
 mod screen;
+mod send;
 mod shared;
 mod tls;
 mod trust;
@@ -83,6 +84,12 @@ fn check_failed(error: &dyn std::error::Error) -> Exit {
 }
 
 fn run(args: Args) -> Result<Exit, CliError> {
+    if let Command::Send(what) = &args.command {
+        if args.server.is_some() || args.socket.is_some() {
+            return Err(CliError::Usage("send goes where encoders go, not to the admin's port: say --to HOST".into()));
+        }
+        return send::run(what, args.login, args.tls.cacert, args.output);
+    }
     let env = |name: &str| std::env::var(name).ok();
     let watch = matches!(args.command, Command::Status { watch: true });
     let session = Session {

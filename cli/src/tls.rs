@@ -124,6 +124,11 @@ fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     })
 }
 
+/// The certificates in a file.
+pub(crate) fn certificates_in(path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
+    certificates(&read(path)?, path)
+}
+
 fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
     let wrong = |reason: String| CliError::TlsFile { path: path.into(), reason };
     let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();

@@ -49,7 +49,9 @@ impl Encoding {
         }
     }
 
-    pub(crate) fn ffmpeg(self) -> &'static [&'static str] {
+    /// What ffmpeg is told to make it.
+    #[must_use]
+    pub fn ffmpeg(self) -> &'static [&'static str] {
         match self {
             Self::Mp3 => {
                 &["-c:a", "libmp3lame", "-b:a", "128k", "-write_xing", "0", "-id3v2_version", "0", "-f", "mp3"]

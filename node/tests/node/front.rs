@@ -22,6 +22,7 @@ mod passwords;
 mod players;
 mod relay;
 mod reporting;
+mod sender;
 
 /// A mount that was created, and how to log in there.
 struct Mounted {

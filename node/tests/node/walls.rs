@@ -8,7 +8,7 @@ use std::{
 
 /// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
 /// `docs/design.md`.
-const WALLS: [(&str, &[&str]); 17] = [
+const WALLS: [(&str, &[&str]); 18] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("raft-store/machine", &[]),
@@ -23,7 +23,8 @@ const WALLS: [(&str, &[&str]); 17] = [
     ("node/https", &["cluster", "machine", "policy", "process", "watched"]),
     ("node/air", &["cluster", "machine", "media", "policy", "process", "proto", "store", "watched"]),
     ("node", &["air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "watched"]),
-    ("cli", &["proto"]),
+    ("node/send", &["machine", "media", "policy", "process"]),
+    ("cli", &["proto", "send", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

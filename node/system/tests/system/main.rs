@@ -19,6 +19,7 @@ mod programmes;
 mod readme;
 mod redirects;
 mod secrets;
+mod sender;
 mod snapshots;
 mod transcoding;
 mod trust;

@@ -17,7 +17,11 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use super::{ask, create, source};
+use super::{
+    ask, create, listener,
+    sender::{Studio, frames, has_frames, heard},
+    source,
+};
 use crate::support::{Cluster, LIMIT, eventually, free_addr};
 
 /// One node that serves HTTPS.
@@ -29,8 +33,8 @@ struct Station {
 }
 
 fn renew(files: &TlsFiles) -> CertificateDer<'static> {
-    let made =
-        rcgen::generate_simple_self_signed(["radio.test".into(), "*.radio.test".into()]).expect("they are names");
+    let made = rcgen::generate_simple_self_signed(["radio.test", "*.radio.test", "127.0.0.1"].map(String::from))
+        .expect("they are names");
     std::fs::write(&files.cert, made.cert.pem()).expect("the folder is there");
     std::fs::write(&files.key, made.signing_key.serialize_pem()).expect("the folder is there");
     made.cert.der().clone()
@@ -165,5 +169,20 @@ async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_en
     while let Some(data) = timeout(LIMIT, body.data()).await.unwrap() {
         assert!(data.unwrap().is_empty());
     }
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_comes_by_https() {
+    let station = Station::start().await;
+    let context = station.context();
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let to = format!("https://{}", context.config.https.listen[0]);
+    let studio = Studio::start(&to, &mounted, vec![station.trusted.clone()]).await;
+    let (mut encoder, _) = studio.ask("PUT /live", &mounted.login).await;
+    encoder.write_all(&frames(0..10)).await.unwrap();
+    has_frames(context).await;
+    assert_eq!(heard(&mut listener(context, "/live", "").await.0, 8).await, Vec::from_iter(0..=8));
+    studio.finish().await.unwrap();
     station.cluster.shutdown().await;
 }

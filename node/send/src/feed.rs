@@ -1,0 +1,101 @@
+//! From an encoder's bytes to pieces, as fast as they play.
+
+use std::collections::BTreeMap;
+
+use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, Unplayable};
+use autoradio_process::pace::Pace;
+use bytes::Bytes;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep},
+};
+
+/// What an encoder says of its stream.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Station {
+    pub(crate) content_type: String,
+    /// Name, genre and the like.
+    pub(crate) ice: BTreeMap<String, String>,
+}
+
+/// What the input tells the sender.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// A stream begins.
+    Begin(Station),
+    /// The next piece; a title may also come before its stream.
+    Piece(Piece),
+    /// The stream has ended.
+    End,
+    /// What was wrong with an encoder.
+    Problem(String),
+}
+
+/// Cuts one stream.
+pub(crate) struct Feed {
+    station: Station,
+    detector: Detector,
+    parser: Option<Parser>,
+    pace: Pace,
+    events: mpsc::Sender<Event>,
+}
+
+impl Feed {
+    pub(crate) fn new(station: Station, events: mpsc::Sender<Event>) -> Self {
+        let (detector, pace) = (Detector::new(&station.content_type), Pace::new(Instant::now().into_std()));
+        Self { station, detector, parser: None, pace, events }
+    }
+
+    /// Takes the next bytes, and waits where they are ahead of time.
+    pub(crate) async fn push(&mut self, bytes: &Bytes) -> Result<(), Unplayable> {
+        let cuts = match &mut self.parser {
+            Some(parser) => parser.push(bytes),
+            None => match self.detector.push(bytes) {
+                Some(detected) => self.begin(detected).await,
+                None => return self.detector.unplayable().map_or(Ok(()), Err),
+            },
+        };
+        let ahead = self.pace.take(Instant::now().into_std(), cuts.iter().map(|cut| cut.duration_us));
+        self.pass(cuts).await;
+        if !ahead.is_zero() {
+            sleep(ahead).await;
+        }
+        Ok(())
+    }
+
+    /// Nothing more comes.
+    pub(crate) async fn finish(mut self) -> Result<(), Unplayable> {
+        let cuts = match &mut self.parser {
+            Some(parser) => parser.finish(),
+            None => match self.detector.finish() {
+                detected if detected.cuts.is_empty() => return Err(Unplayable::NoFrames),
+                detected => self.begin(detected).await,
+            },
+        };
+        self.pass(cuts).await;
+        Ok(())
+    }
+
+    async fn begin(&mut self, Detected { content_type, parser, cuts }: Detected) -> Vec<Cut> {
+        self.parser = Some(parser);
+        tell(&self.events, Event::Begin(Station { content_type, ice: self.station.ice.clone() })).await;
+        cuts
+    }
+
+    async fn pass(&mut self, cuts: Vec<Cut>) {
+        // What the stream itself says holds from its last headers on.
+        let title = self.parser.as_mut().and_then(Parser::take_title);
+        let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
+        let mut pieces: Vec<_> = cuts.into_iter().map(Piece::Cut).collect();
+        pieces.splice(from..from, title.map(Piece::Title));
+        for piece in pieces {
+            tell(&self.events, Event::Piece(piece)).await;
+        }
+    }
+}
+
+/// Tells the sender.
+pub(crate) async fn tell(events: &mpsc::Sender<Event>, event: Event) {
+    // Where it has ended, the input is ended with it.
+    let _is_over = events.send(event).await;
+}

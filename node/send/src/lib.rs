@@ -1,0 +1,45 @@
+//! A source that loses nothing: it numbers an encoder's frames, keeps the last half minute, and goes on at another node with just what
+//! the cluster lacks.
+
+mod dial;
+mod error;
+mod feed;
+mod inlet;
+mod input;
+mod link;
+mod nodes;
+mod options;
+mod sending;
+mod status;
+mod streams;
+
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+
+pub use error::SendError;
+pub use input::Input;
+pub use options::Options;
+pub use status::{State, Status};
+
+/// Frames on their way from the input: what one read brings.
+const EVENTS_MAX: usize = 64;
+
+/// Sends until the input has ended and a node has all of it, or until `stop`, after which what is left has a few seconds.
+///
+/// # Errors
+/// What another try would not change. Nodes that cannot be reached are none of that: the status says so, and they are tried on.
+pub async fn send(
+    options: Options,
+    input: Input,
+    status: &watch::Sender<Status>,
+    stop: &CancellationToken,
+) -> Result<(), SendError> {
+    let (options, (events, fed)) = (Arc::new(options), mpsc::channel(EVENTS_MAX));
+    let sending = sending::Sending::new(options.clone(), input.kind()).run(fed, status, stop);
+    // What was read before the input failed is still sent.
+    let reading = async { Ok(stop.run_until_cancelled(input.read(options, events)).await) };
+    let (read, ()) = tokio::try_join!(reading, sending)?;
+    read.unwrap_or(Ok(()))
+}

@@ -1,0 +1,117 @@
+//! A connection to a node: frames go out, reports come in.
+
+use std::{io, time::Duration};
+
+use autoradio_media::{Backlog, Numbered, Piece};
+use autoradio_policy::sender::{Address, REPORT_BYTES_MAX, REPORT_EVERY_MS, Report};
+use bytes::BytesMut;
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
+    time::Instant,
+};
+
+/// A node of which so many reports are missing is left, if another takes the stream. A lost packet is sent again within that, and where it is
+/// not, moving costs listeners nothing.
+const SILENT_AFTER: Duration = Duration::from_millis(5 * REPORT_EVERY_MS);
+/// So is one that says for so long that it hears no majority. It says so when it has missed its leader for two elections' time, and for a
+/// moment in one that goes well.
+const ALONE_AFTER: Duration = Duration::from_millis(300);
+/// Encoded ahead of what the system takes.
+const OUT_BYTES: usize = 64 * 1024;
+
+/// With TLS or without.
+pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
+
+/// A connection to a node that has let the sender in.
+pub(crate) struct Link {
+    pub(crate) address: Address,
+    from: ReadHalf<Box<dyn Connection>>,
+    to: WriteHalf<Box<dyn Connection>>,
+    read: BytesMut,
+    out: BytesMut,
+    is_flushed: bool,
+    /// The number of the piece that is sent next.
+    next: u64,
+    heard: Instant,
+    alone_since: Option<Instant>,
+    /// When it was said that nothing follows.
+    pub(crate) ended: Option<Instant>,
+}
+
+impl Link {
+    /// `read` is what came after the answer's head.
+    pub(crate) fn new(address: Address, connection: Box<dyn Connection>, read: BytesMut) -> Self {
+        let ((from, to), out, heard) = (tokio::io::split(connection), BytesMut::new(), Instant::now());
+        Self { address, from, to, read, out, is_flushed: true, next: 0, heard, alone_since: None, ended: None }
+    }
+
+    /// Goes on with what the node's log lacks.
+    pub(crate) fn resume(&mut self, backlog: &mut Backlog, lacks: Option<u64>) {
+        let (again, next) = backlog.resume(lacks);
+        again.iter().for_each(|piece| piece.encode(&mut self.out));
+        self.next = next;
+    }
+
+    /// Takes what is to be sent; false where that is gone, since the line is slower than the stream.
+    pub(crate) fn fill(&mut self, backlog: &Backlog) -> bool {
+        // A node that only slept would let its own listeners hear what another is sent as well.
+        while self.next < backlog.end() && self.out.len() < OUT_BYTES && !self.is_silent() {
+            let Some(piece) = backlog.get(self.next) else { return false };
+            piece.encode(&mut self.out);
+            self.next = piece.next;
+        }
+        true
+    }
+
+    /// Says that nothing follows.
+    pub(crate) fn end(&mut self) {
+        Numbered { next: self.next, piece: Piece::End }.encode(&mut self.out);
+        self.ended = Some(Instant::now());
+    }
+
+    /// When the last report came.
+    pub(crate) fn heard(&self) -> Instant {
+        self.heard
+    }
+
+    fn is_silent(&self) -> bool {
+        self.heard.elapsed() >= SILENT_AFTER
+    }
+
+    /// Why another node would be better, if one would.
+    pub(crate) fn trouble(&self) -> Option<&'static str> {
+        let is_alone = self.alone_since.is_some_and(|since| since.elapsed() >= ALONE_AFTER);
+        self.is_silent().then_some("it says nothing").or(is_alone.then_some("it hears no majority"))
+    }
+
+    /// Sends until the next report has come. Nothing is lost where this is dropped.
+    pub(crate) async fn report(&mut self) -> io::Result<Report> {
+        loop {
+            while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
+                // The node's last word follows an empty line, or one that it broke off.
+                let Some(report) = Report::of_line(&self.read.split_to(end + 1)) else { continue };
+                self.heard = Instant::now();
+                self.alone_since = self.alone_since.or(Some(self.heard)).filter(|_| report.alone);
+                return Ok(report);
+            }
+            if self.read.len() > REPORT_BYTES_MAX {
+                return Err(io::Error::other("what it says is no report"));
+            }
+            let has_work = !self.out.is_empty() || !self.is_flushed;
+            let write = async {
+                if self.out.is_empty() {
+                    return self.to.flush().await.map(|()| true);
+                }
+                self.to.write_buf(&mut self.out).await.map(|_| false)
+            };
+            tokio::select! {
+                biased;
+                read = self.from.read_buf(&mut self.read) => if read? == 0 {
+                    return Err(io::Error::other("it has closed the connection"));
+                },
+                is_flushed = write, if has_work => self.is_flushed = is_flushed?,
+            }
+        }
+    }
+}

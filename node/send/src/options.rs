@@ -1,0 +1,84 @@
+//! Where to send, and as who.
+
+use std::sync::Arc;
+
+use autoradio_machine::MountName;
+use rustls::{ClientConfig, RootCertStore, crypto::ring, pki_types::CertificateDer};
+use tokio_rustls::TlsConnector;
+use url::Url;
+
+use crate::SendError;
+
+/// Where to send, and as who.
+pub struct Options {
+    pub(crate) mount: MountName,
+    /// Names or addresses, with their ports.
+    pub(crate) servers: Vec<(String, u16)>,
+    pub(crate) tls: Option<TlsConnector>,
+    pub(crate) user: String,
+    pub(crate) password: String,
+}
+
+impl Options {
+    /// `servers` are `[https://]HOST[:PORT]`, by commas. Their certificates are of `ca`, or of whom the system trusts where that is empty.
+    ///
+    /// # Errors
+    /// What makes no sense.
+    pub fn new(
+        mount: &str,
+        servers: &str,
+        (user, password): (String, String),
+        ca: Vec<CertificateDer<'static>>,
+    ) -> Result<Self, SendError> {
+        let mount = MountName::parse(mount).map_err(SendError::Usage)?;
+        let urls = servers.split(',').map(|server| url(server.trim())).collect::<Result<Vec<_>, _>>()?;
+        let secure = urls.iter().filter(|url| url.scheme() == "https").count();
+        if secure > 0 && secure < urls.len() {
+            return Err(SendError::Usage("give https:// for all nodes or for none: they get the same password".into()));
+        }
+        let server = |url: &Url| {
+            let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+            (host.to_owned(), url.port_or_known_default().unwrap_or_default())
+        };
+        let tls = (secure > 0).then(|| connector(ca)).transpose()?;
+        Ok(Self { mount, servers: urls.iter().map(server).collect(), tls, user, password })
+    }
+}
+
+fn url(server: &str) -> Result<Url, SendError> {
+    // Not shown: it may have a password.
+    let wrong =
+        || SendError::Usage("name a node as HOST, HOST:PORT or https://HOST, without user, password or path".into());
+    let url = if server.contains("://") { Url::parse(server) } else { Url::parse(&format!("http://{server}")) };
+    let is_bare = |url: &Url| url.username().is_empty() && url.password().is_none() && url.path() == "/";
+    url.ok().filter(|url| matches!(url.scheme(), "http" | "https") && is_bare(url)).ok_or_else(wrong)
+}
+
+fn connector(ca: Vec<CertificateDer<'static>>) -> Result<TlsConnector, SendError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(if ca.is_empty() { rustls_native_certs::load_native_certs().certs } else { ca });
+    if roots.is_empty() {
+        return Err(SendError::Usage(
+            "nobody is trusted; install the package ca-certificates, or give --cacert".into(),
+        ));
+    }
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| SendError::Usage(format!("TLS cannot be used: {error}")))?;
+    Ok(TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_are_named_without_secrets_and_all_in_one_way() {
+        let servers = |text| Options::new("/a", text, Default::default(), Vec::new()).map(|options| options.servers);
+        let named = [("radio.test".to_owned(), 80), ("::1".to_owned(), 8080)];
+        assert_eq!(servers("radio.test, http://[::1]:8080/").unwrap(), named);
+        for wrong in ["", "source:secret@a", "a/live.mp3", "icecast://a", "https://a,b"] {
+            assert!(!servers(wrong).unwrap_err().to_string().contains("secret"), "{wrong}");
+        }
+    }
+}

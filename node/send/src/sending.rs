@@ -1,0 +1,265 @@
+//! Keeps the stream going to some node. One that seems to be gone is kept until another has taken over: it may be the only one.
+
+use std::{future::pending, io, sync::Arc, time::Duration};
+
+use autoradio_policy::sender::{Address, Report};
+use autoradio_process::backoff::Backoff;
+use futures_util::future::BoxFuture;
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, MissedTickBehavior, interval},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    Options, SendError, State, Status,
+    dial::{Dialer, Failure},
+    feed::Event,
+    input::Kind,
+    link::Link,
+    nodes::{Nodes, look_up},
+    streams::Streams,
+};
+
+/// How often times are looked at.
+const TICK: Duration = Duration::from_millis(50);
+/// After all nodes were tried: the first wait, and the longest. Listeners' cushions run out meanwhile.
+const DIAL_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
+/// The waits begin anew when a connection has lasted so long.
+const WELL_AFTER: Duration = Duration::from_secs(1);
+/// How often names are looked up, while no node takes the stream.
+const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
+/// An encoder that has sent nothing for so long is no reason to take the mount from its fallback.
+const STALLED: Duration = Duration::from_secs(2);
+/// A mount that is in use for so long is another's, and not this sender's own by a connection that is about to end.
+const IN_USE_AFTER: Duration = Duration::from_secs(3);
+/// A node that has taken a stream's last frame has to live so long, for the others to have it too.
+const SETTLE: Duration = Duration::from_millis(300);
+/// How long it may take to close the connection then.
+const CLOSE_LIMIT: Duration = Duration::from_secs(1);
+/// How long the rest of a stream that has ended waits for a node, and after a stop.
+const REST_LIMIT: Duration = Duration::from_secs(30);
+const STOP_LIMIT: Duration = Duration::from_secs(3);
+
+type Work<T> = Option<BoxFuture<'static, T>>;
+
+/// What has come of work, if there is any.
+async fn done<T>(work: &mut Work<T>) -> T {
+    let Some(running) = work else { return pending().await };
+    let done = running.await;
+    *work = None;
+    done
+}
+
+async fn report(link: &mut Option<Link>) -> io::Result<Report> {
+    let Some(link) = link else { return pending().await };
+    link.report().await
+}
+
+/// The sender.
+pub(crate) struct Sending {
+    dialer: Dialer,
+    kind: Kind,
+    streams: Streams,
+    nodes: Nodes,
+    link: Option<Link>,
+    dialing: Work<Result<(Link, Report), Failure>>,
+    looking: Work<Result<Vec<Address>, String>>,
+    backoff: Backoff,
+    next_dial: Instant,
+    next_look_up: Instant,
+    in_use_since: Option<Instant>,
+    /// Since when the node has all of a stream that has ended.
+    whole_since: Option<Instant>,
+    stopped: Option<Instant>,
+    /// The node that it is at, or was; and whether another source is heard there.
+    node: String,
+    waits: bool,
+    /// Whether a node has had this stream.
+    has_begun: bool,
+    reconnects: u64,
+    problem: String,
+}
+
+impl Sending {
+    pub(crate) fn new(options: Arc<Options>, kind: Kind) -> Self {
+        Self {
+            looking: Some(Box::pin(look_up(options.clone()))),
+            dialer: Dialer::new(options),
+            kind,
+            streams: Streams::default(),
+            nodes: Nodes::default(),
+            link: None,
+            dialing: None,
+            backoff: Backoff::new(DIAL_EVERY.0, DIAL_EVERY.1),
+            next_dial: Instant::now(),
+            next_look_up: Instant::now() + LOOK_UP_EVERY,
+            in_use_since: None,
+            whole_since: None,
+            stopped: None,
+            node: String::new(),
+            waits: false,
+            has_begun: false,
+            reconnects: 0,
+            problem: String::new(),
+        }
+    }
+
+    /// Until no more events come, and all is sent.
+    pub(crate) async fn run(
+        mut self,
+        mut events: mpsc::Receiver<Event>,
+        status: &watch::Sender<Status>,
+        stop: &CancellationToken,
+    ) -> Result<(), SendError> {
+        let (mut ticks, mut is_fed) = (interval(TICK), true);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while is_fed || self.streams.first().is_some() {
+            let is_full = self.kind == Kind::File && self.streams.first().is_some_and(|it| it.backlog.is_full());
+            tokio::select! {
+                // Reports first: where this process did not run, they have come all the same.
+                biased;
+                report = report(&mut self.link) => self.take_report(report)?,
+                dialed = done(&mut self.dialing) => self.take_dialed(dialed)?,
+                found = done(&mut self.looking) => match found {
+                    Ok(found) => self.nodes.found = found,
+                    Err(why) if self.nodes.in_order().is_empty() => self.problem = why,
+                    // Those that are known are tried on, and say more of what is wrong.
+                    Err(_) => {}
+                },
+                () = stop.cancelled(), if self.stopped.is_none() => self.stopped = Some(Instant::now()),
+                _ = ticks.tick() => {}
+                event = events.recv(), if is_fed && !is_full => {
+                    is_fed = event.is_some();
+                    self.streams.take(event.unwrap_or(Event::End));
+                }
+            }
+            self.see_to_the_end()?;
+            self.see_to_the_link();
+            status.send_replace(self.status());
+        }
+        Ok(())
+    }
+
+    fn take_report(&mut self, report: io::Result<Report>) -> Result<(), SendError> {
+        let report = match report {
+            Ok(report) => report,
+            Err(_) if self.link.as_ref().is_some_and(|link| link.ended.is_some()) => {
+                self.close_stream();
+                return Ok(());
+            }
+            Err(error) => {
+                (self.link, self.whole_since, self.problem) = (None, None, format!("{}: {error}", self.node));
+                return Ok(());
+            }
+        };
+        if !report.refused.is_empty() {
+            return Err(SendError::Ended { node: self.node.clone(), why: report.refused });
+        }
+        if let Some(stream) = self.streams.first() {
+            stream.backlog.forget_below(report.passed);
+            stream.backlog.acknowledge(report.next.unwrap_or(0));
+        }
+        if !report.nodes.is_empty() {
+            self.nodes.told = report.nodes;
+        }
+        if self.dialing.is_none() && self.next_dial.elapsed() >= WELL_AFTER {
+            self.backoff.reset();
+        }
+        self.waits = report.waits;
+        Ok(())
+    }
+
+    fn take_dialed(&mut self, dialed: Result<(Link, Report), Failure>) -> Result<(), SendError> {
+        // Also after a success: a node that lets the sender in and drops it is not called without a pause.
+        self.next_dial = Instant::now() + self.backoff.step();
+        let Some(stream) = self.streams.first() else { return Ok(()) };
+        let in_use_since = self.in_use_since.take().unwrap_or_else(Instant::now);
+        self.problem = match dialed {
+            Ok((mut link, first)) => {
+                link.resume(&mut stream.backlog, first.next);
+                self.reconnects += u64::from(std::mem::replace(&mut self.has_begun, true));
+                (self.nodes.left, self.node) = (Some(link.address.at), first.node.clone());
+                (self.link, self.whole_since, self.problem) = (Some(link), None, String::new());
+                return self.take_report(Ok(first));
+            }
+            Err(Failure::Final(error)) if self.link.is_none() => return Err(error),
+            Err(Failure::Final(error)) => error.to_string(),
+            Err(Failure::InUse) if !self.has_begun && self.kind != Kind::Encoders => return Err(SendError::InUse),
+            Err(Failure::InUse) => {
+                self.in_use_since = Some(in_use_since);
+                if in_use_since.elapsed() >= IN_USE_AFTER && self.link.is_none() && self.kind != Kind::File {
+                    // Listeners hear that one meanwhile.
+                    stream.backlog.forget_below(stream.backlog.end());
+                }
+                SendError::InUse.to_string()
+            }
+            Err(Failure::Nobody(why) | Failure::Busy(why)) => why,
+        };
+        self.look_up_again();
+        Ok(())
+    }
+
+    fn look_up_again(&mut self) {
+        if self.looking.is_none() && Instant::now() >= self.next_look_up {
+            self.next_look_up = Instant::now() + LOOK_UP_EVERY;
+            self.looking = Some(Box::pin(look_up(self.dialer.options.clone())));
+        }
+    }
+
+    /// Gives the link what is new, and looks for another where it is no use.
+    fn see_to_the_link(&mut self) {
+        let Some(stream) = self.streams.first() else { return };
+        if self.link.take_if(|link| !link.fill(&stream.backlog)).is_some() {
+            self.problem = "the line is slower than the stream".into();
+        }
+        let has_news = !stream.backlog.is_taken() || stream.fed.elapsed() < STALLED || stream.has_ended;
+        let is_well = self.link.as_ref().is_some_and(|link| link.trouble().is_none() || link.ended.is_some());
+        if is_well || !has_news || self.dialing.is_some() || Instant::now() < self.next_dial {
+            return;
+        }
+        match self.nodes.in_order() {
+            nodes if nodes.is_empty() => self.look_up_again(),
+            nodes => self.dialing = Some(Box::pin(self.dialer.clone().dial(nodes, stream.station.clone()))),
+        }
+    }
+
+    /// Closes a stream that has ended, when a node has all of it or none will.
+    fn see_to_the_end(&mut self) -> Result<(), SendError> {
+        let is_due = self.streams.are_too_many() || self.stopped.is_some_and(|at| at.elapsed() >= STOP_LIMIT);
+        let Some(stream) = self.streams.first().filter(|stream| stream.has_ended || is_due) else { return Ok(()) };
+        let (is_taken, behind_ms) = (stream.backlog.is_taken(), stream.backlog.behind_us() / 1_000);
+        if is_due || stream.fed.elapsed() >= REST_LIMIT {
+            if !is_taken && (self.kind != Kind::Encoders || self.stopped.is_some()) {
+                return Err(SendError::Unsent { behind_ms, why: self.status().problem });
+            }
+            self.close_stream();
+        } else if let Some(link) = self.link.as_mut().filter(|_| is_taken && self.dialing.is_none()) {
+            match link.ended {
+                Some(at) if at.elapsed() >= CLOSE_LIMIT => self.close_stream(),
+                Some(_) => {}
+                None if link.heard() >= *self.whole_since.get_or_insert_with(Instant::now) + SETTLE => link.end(),
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn close_stream(&mut self) {
+        self.streams.close_first();
+        // The next one may as well go there.
+        self.nodes.left = None;
+        (self.link, self.dialing, self.whole_since, self.has_begun) = (None, None, None, false);
+    }
+
+    fn status(&mut self) -> Status {
+        let trouble = self.link.as_ref().map(Link::trouble);
+        let (state, problem) = match trouble {
+            Some(None) => (if self.waits { State::Waiting } else { State::OnAir }, String::new()),
+            Some(Some(trouble)) => (State::Connecting, format!("{}: {trouble}", self.node)),
+            None if self.streams.first().is_some() => (State::Connecting, self.problem.clone()),
+            None => (State::Idle, self.streams.problem.clone()),
+        };
+        Status { state, problem, node: self.node.clone(), reconnects: self.reconnects, ..self.streams.status() }
+    }
+}

@@ -1,0 +1,185 @@
+//! ffmpeg through `radioctl send`, while origins die: listeners of the other nodes get every packet, once.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use autoradio_media::{Detected, Detector, FrameKind, LogLimits, MountLog, Splicer};
+use autoradio_system::{Cluster, Encoding, Host, Job, Recording, packets, program, wait_until};
+use serde_json::Value;
+
+/// For anything, on a machine that does much else.
+const LIMIT: Duration = Duration::from_secs(40);
+/// More than a second of any of the streams: listeners are written once a second.
+const HEARD_BYTES: u64 = 17_000;
+/// Makes packets that all differ.
+const NOISE: &str = "ffmpeg -v error -nostdin -f lavfi -i anoisesrc=c=pink:r=48000:a=0.3";
+const LOG: &str = "send.log";
+
+/// `radioctl send` on the client, with these further words, in a shell line at the place of `SEND`. It knows one node.
+fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job {
+    let secret = cluster.testbed.folder("studio").join(format!("{log}.password"));
+    let password = cluster.create_mount(2, mount).password;
+    std::fs::write(&secret, &password).expect("a file is written");
+    let (radioctl, secret) = (program("radioctl"), secret.display());
+    let send = format!("{} -o json send {mount} --to host1 --password-file {secret}", radioctl.display());
+    let line = line.replace("SEND", &send).replace("PASSWORD", &password);
+    cluster.testbed.spawn(Host::Client, log, &["bash", "-c", &line])
+}
+
+/// The sender's last line.
+fn said(cluster: &Cluster, log: &str) -> Value {
+    let log = cluster.testbed.log(log);
+    log.lines().rev().find_map(|line| serde_json::from_str(line).ok()).unwrap_or_default()
+}
+
+/// The node that the sender is at.
+fn origin(cluster: &Cluster, log: &str) -> usize {
+    let at = || {
+        let said = Some(said(cluster, log)).filter(|said| said["state"] == "on_air" && said["problem"] == "")?;
+        said["node"].as_str()?.strip_prefix("host")?.parse().ok()
+    };
+    wait_until("the sender is on air", LIMIT, at).0
+}
+
+fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
+    let starts = || {
+        let mut recording = Recording::start(&cluster.testbed, name, Host::Node(n), mount);
+        wait_until("an answer", LIMIT, || (!recording.is_empty() || !recording.connected()).then_some(()));
+        recording.connected().then_some(recording)
+    };
+    wait_until("the node serves listeners", LIMIT, starts).0
+}
+
+/// How many packets the recordings have, and how many of those that the encoder made between them are lost and doubled.
+fn count(made: &Path, recordings: &[PathBuf]) -> (usize, usize, usize) {
+    let made = packets(made);
+    let index: BTreeMap<&str, usize> = made.iter().enumerate().map(|(i, p)| (p.hash.as_str(), i)).collect();
+    assert_eq!(index.len(), made.len(), "every packet differs from every other");
+    let (mut all, mut lost, mut doubled) = (0, 0, 0);
+    for recording in recordings {
+        let name = |hash: &str| *index.get(hash).expect("a packet that was made, whole");
+        let heard: Vec<_> = packets(recording).iter().map(|p| name(&p.hash)).collect();
+        assert!(!heard.is_empty(), "{}", recording.display());
+        all += heard.len();
+        for step in heard.windows(2).filter(|step| step[1] != step[0] + 1) {
+            println!("{}: {} after {}", recording.display(), step[1], step[0]);
+            lost += step[1].saturating_sub(step[0] + 1);
+            doubled += (step[0] + 1).saturating_sub(step[1]);
+        }
+    }
+    (all, lost, doubled)
+}
+
+/// `AUTORADIO_DEATHS` says how many: by turns `kill -9`, a loss of power, after which no packet says anything, and a node that
+/// is cut off from the others while the sender still reaches it.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn no_frame_is_lost_or_doubled_when_origins_die() {
+    let deaths = std::env::var("AUTORADIO_DEATHS").map_or(3, |n| n.parse().expect("AUTORADIO_DEATHS is a number"));
+    let (mut cluster, encoding) = (Cluster::up(3), Encoding::Mp3);
+    let made = cluster.testbed.folder("studio").join("made.mp3");
+    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), encoding.ffmpeg().join(" "));
+    let line = format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display());
+    let _sender = send(&cluster, "/live", LOG, &line);
+    origin(&cluster, LOG);
+    let mut listeners: BTreeMap<_, _> =
+        (1..=3).map(|n| (n, listen(&cluster, &format!("0at{n}.mp3"), n, "/live"))).collect();
+    let (mut recordings, mut took) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    for death in 1..=deaths {
+        let (dead, fault) = (origin(&cluster, LOG), ["cut", "kill", "unplug"][death % 3]);
+        let logs = [1, 2, 3].map(|n| cluster.log(n).matches("the stream goes on").count());
+        let leads = cluster.member(dead, &format!("host{dead}"))["role"] == "leader";
+        match fault {
+            "kill" => cluster.kill(dead),
+            silent => drop(cluster.testbed.script(&[silent, &dead.to_string()])),
+        }
+        let goes_on = |n: &usize| cluster.log(*n).matches("the stream goes on").count() > logs[n - 1];
+        let (_, after) = wait_until("another origin", LIMIT, || (1..=3).filter(|n| *n != dead).find(goes_on));
+        took.entry((fault, if leads { "the leader" } else { "a follower" })).or_default().push(after.as_millis());
+        if cluster.runs(dead) {
+            cluster.kill(dead);
+        }
+        recordings.extend(listeners.remove(&dead).map(|listener| listener.finish(encoding)));
+        let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + HEARD_BYTES).collect();
+        cluster.testbed.script(&["heal", &dead.to_string()]);
+        cluster.restart(dead);
+        let have_more = || listeners.values().zip(&lengths).all(|(listener, length)| listener.len() >= *length);
+        wait_until("the others' listeners hear it", LIMIT, || have_more().then_some(()));
+        assert!(listeners.values_mut().all(Recording::connected), "they stay connected");
+        listeners.insert(dead, listen(&cluster, &format!("{death}at{dead}.mp3"), dead, "/live"));
+        wait_until("all are well", LIMIT, || (cluster.status(dead)["health"] == "healthy").then_some(()));
+    }
+    recordings.extend(listeners.into_values().map(|listener| listener.finish(encoding)));
+    for ((how, whose), mut took) in took {
+        took.sort_unstable();
+        println!("{how} of {whose}: on air at another node after {took:?} ms");
+    }
+    let (all, lost, doubled) = count(&made, &recordings);
+    println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
+    assert_eq!((lost, doubled), (0, 0));
+}
+
+/// What ffmpeg is told for each format, and the file's ending.
+fn formats() -> Vec<(String, &'static str)> {
+    let flac = [("-c:a flac -f flac".into(), "flac"), ("-c:a flac -page_duration 100000 -f ogg".into(), "oga")];
+    Encoding::ALL.iter().map(|it| (it.ffmpeg().join(" "), it.ending())).chain(flac).collect()
+}
+
+/// What a node that never died would have made of a file: its headers, and its sound.
+fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
+    let bytes = std::fs::read(made).expect("it was made").into();
+    let Detected { content_type, mut parser, cuts } = Detector::new("").push(&bytes).expect("it is sound");
+    let mut splicer = Splicer::new(1, &content_type, &MountLog::new(LogLimits::default()));
+    let frames = cuts.into_iter().chain(parser.finish()).flat_map(|cut| splicer.push(cut));
+    let (headers, sound): (Vec<_>, Vec<_>) = frames.partition(|frame| frame.kind == FrameKind::Header);
+    [headers, sound].map(|frames| frames.into_iter().flat_map(|frame| frame.data).collect()).into()
+}
+
+/// Each comes from an encoder that takes `radioctl send` for an Icecast: slowly at first, and the rest while the line is away.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died() {
+    let mut cluster = Cluster::up(3);
+    let studio = cluster.testbed.folder("studio");
+    let outputs = formats().into_iter().map(|(encoding, ending)| format!("{encoding} pipe:1 >made.{ending}"));
+    let encode = outputs.map(|output| format!("{NOISE} -t 11 -ac 2 {output} & ")).collect::<String>() + "wait";
+    assert!(Command::new("bash").args(["-c", &encode]).current_dir(&studio).status().is_ok_and(|it| it.success()));
+    let mut streams = Vec::new();
+    for (port, (_, ending)) in (8001..).zip(formats()) {
+        let (mount, log) = (format!("/{ending}"), format!("{ending}.log"));
+        let line = format!(
+            "SEND --listen 127.0.0.1:{port} & cd {}; split -n 64 made.{ending} {ending}-; \
+             for part in {ending}-*; do cat $part; [ -e away ] || sleep 0.5; done | \
+             curl -sS --retry 9 --retry-connrefused -u source:PASSWORD -T - http://127.0.0.1:{port}{mount}; wait",
+            studio.display()
+        );
+        streams.push((send(&cluster, &mount, &log, &line), ending, mount, log));
+    }
+    let mut listeners = Vec::new();
+    for (_, ending, mount, log) in &streams {
+        origin(&cluster, log);
+        listeners.push(Recording::start(&cluster.testbed, &format!("heard.{ending}"), Host::Node(3), mount));
+    }
+    wait_until("all listen", LIMIT, || listeners.iter().all(|listener| !listener.is_empty()).then_some(()));
+    cluster.testbed.script(&["unplug", "client"]);
+    std::fs::write(studio.join("away"), "").expect("a file is written");
+    let is_behind = |log| said(&cluster, log)["problem"].as_str().is_some_and(|problem| !problem.is_empty());
+    wait_until("the senders notice", LIMIT, || streams.iter().all(|(.., log)| is_behind(log)).then_some(()));
+    cluster.kill(1);
+    cluster.testbed.script(&["heal", "client"]);
+    for (_, ending, _, log) in &streams {
+        let is_sent = || Some(said(&cluster, log)).filter(|said| said["state"] == "idle" && said["sent_ms"] != 0);
+        let (said, _) = wait_until("all is sent", LIMIT, is_sent);
+        assert!(said["left_out_ms"] == 0 && said["reconnects"] != 0, "{said}");
+        let (headers, sound) = undisturbed(&studio.join(format!("made.{ending}")));
+        let path = cluster.testbed.folder("recordings").join(format!("heard.{ending}"));
+        let whole = || std::fs::read(&path).ok().filter(|heard| heard.ends_with(&sound[sound.len() - 100..]));
+        let (heard, _) = wait_until(&format!("the end of the {ending}"), LIMIT, whole);
+        assert!(heard.strip_prefix(&headers[..]).is_some_and(|heard| sound.ends_with(heard)), "{ending}");
+        assert!(heard.len() > sound.len() / 2, "{ending}: {} of {} bytes", heard.len(), sound.len());
+    }
+}

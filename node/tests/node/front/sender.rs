@@ -1,0 +1,132 @@
+//! `radioctl send`, against nodes that go.
+
+use std::sync::Arc;
+
+use autoradio_node::context::Context;
+use autoradio_proto::admin::MountSettings;
+use autoradio_send::{Input, Options, SendError, State, Status, send};
+use autoradio_watched::Watched;
+use base64::Engine;
+use rustls::pki_types::CertificateDer;
+use tokio::{
+    io::AsyncWriteExt,
+    net::{TcpListener, TcpStream},
+    sync::watch,
+    task::JoinHandle,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{Mounted, create, front, head_of, listener, mp3, page_says, read_to};
+use crate::support::{Cluster, eventually};
+
+/// A sender that takes encoders.
+pub(super) struct Studio {
+    at: std::net::SocketAddr,
+    status: Arc<watch::Sender<Status>>,
+    stop: CancellationToken,
+    task: JoinHandle<Result<(), SendError>>,
+}
+
+impl Studio {
+    pub(super) async fn start(to: &str, mounted: &Mounted, ca: Vec<CertificateDer<'static>>) -> Self {
+        let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]);
+        let login = String::from_utf8(login.expect("it is base64")).expect("it is text");
+        let (user, password) = login.split_once(':').expect("it has both");
+        let options = Options::new("/live", to, (user.into(), password.into()), ca).expect("they make sense");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let (at, status, stop) = (listener.local_addr().expect("it has one"), Arc::default(), CancellationToken::new());
+        let own = (Arc::clone(&status), stop.clone());
+        let task = tokio::spawn(async move { send(options, Input::Listen(listener), &own.0, &own.1).await });
+        Self { at, status, stop, task }
+    }
+
+    /// The connection, and the answer's status.
+    pub(super) async fn ask(&self, request: &str, login: &str) -> (TcpStream, String) {
+        let mut stream = TcpStream::connect(self.at).await.expect("it listens");
+        let head = format!("{request} HTTP/1.0\r\nAuthorization: {login}\r\nIce-Name: Night\r\n\r\n");
+        stream.write_all(head.as_bytes()).await.expect("the request is taken");
+        let status = head_of(&mut stream).await[9..12].to_owned();
+        (stream, status)
+    }
+
+    pub(super) async fn finish(self) -> Result<(), SendError> {
+        self.stop.cancel();
+        self.task.await.expect("it does not panic")
+    }
+}
+
+pub(super) fn frames(numbers: std::ops::Range<u32>) -> Vec<u8> {
+    numbers.flat_map(|number| mp3(&format!("<{number}>"))).collect()
+}
+
+/// The numbers of the frames that come, up to this one.
+pub(super) async fn heard(stream: &mut TcpStream, last: u32) -> Vec<u32> {
+    let text = read_to(stream, &format!("<{last}>")).await;
+    text.split('<').skip(1).filter_map(|rest| rest.split('>').next()?.parse().ok()).collect()
+}
+
+pub(super) async fn has_frames(context: &Context) {
+    let has = async || context.air.on_air.all().first()?.newest();
+    eventually("frames have come", has).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_lacks() {
+    let mut cluster = Cluster::start(3).await;
+    let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
+    // The line to the first node, which will swallow all without a word.
+    let line = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let studio = Studio::start(&line.local_addr().unwrap().to_string(), &mounted, Vec::new()).await;
+    assert_eq!(studio.ask("PUT /live", "Basic c291cmNlOndyb25n").await.1, "401");
+    assert_eq!(studio.ask("PUT /other", &mounted.login).await.1, "404");
+    let (mut encoder, _) = studio.ask("PUT /live", &mounted.login).await;
+    encoder.write_all(&frames(0..10)).await.unwrap();
+    let (mut near, mut far) =
+        (line.accept().await.unwrap().0, TcpStream::connect(front(cluster.context(0))).await.unwrap());
+    let listens = async {
+        has_frames(cluster.context(2)).await;
+        let (mut stream, head) = listener(cluster.context(2), "/live", "").await;
+        assert!(head.contains("icy-name: Night"), "{head}");
+        assert_eq!(heard(&mut stream, 8).await, Vec::from_iter(0..=8));
+        stream
+    };
+    let mut stream = tokio::select! {
+        stream = listens => stream,
+        ended = tokio::io::copy_bidirectional(&mut near, &mut far) => panic!("{ended:?}"),
+    };
+    encoder.write_all(&frames(10..20)).await.unwrap();
+    assert_eq!(studio.ask("GET /admin/metadata?mode=updinfo&mount=/live&song=Moved", &mounted.login).await.1, "200");
+    assert_eq!(heard(&mut stream, 18).await, Vec::from_iter(9..=18));
+    page_says(cluster.context(2), &mounted, "/status-json.xsl", "Moved").await;
+
+    let status = studio.status.value();
+    assert!(status.state == State::OnAir && status.reconnects > 0, "{status}");
+    // It may be at the listener's node, whose end no listener outlives.
+    cluster.stop(if status.node == "n0" { 0 } else { 1 }).await;
+    encoder.write_all(&frames(20..30)).await.unwrap();
+    drop(encoder);
+    assert_eq!(heard(&mut stream, 29).await, Vec::from_iter(19..=29));
+    let is_over = async || cluster.context(2).raft.catalog().origins.is_empty().then_some(());
+    eventually("the mount is given back with the encoder's end", is_over).await;
+    let (mut encoder, _) = studio.ask("SOURCE /live", &mounted.login).await;
+    encoder.write_all(&frames(30..40)).await.unwrap();
+    assert_eq!(heard(&mut stream, 38).await, Vec::from_iter(30..=38));
+    assert_eq!(studio.status.value().left_out_ms, 0);
+    studio.finish().await.unwrap();
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_another_try_would_not_change_ends_a_sender() {
+    let cluster = Cluster::start(1).await;
+    let (to, wrong) = (front(cluster.context(0)).to_string(), Mounted { login: "Basic c291cmNlOndyb25n".into() });
+    let ended = async || {
+        let studio = Studio::start(&to, &wrong, Vec::new()).await;
+        studio.ask("PUT /live", &wrong.login).await.0.write_all(&frames(0..10)).await.unwrap();
+        tokio::time::timeout(crate::support::LIMIT, studio.task).await.unwrap().unwrap()
+    };
+    assert!(matches!(ended().await, Err(SendError::NoMount(_))));
+    create(cluster.context(0), "/live", MountSettings::default()).await;
+    assert!(matches!(ended().await, Err(SendError::NotAllowed(_))));
+    cluster.shutdown().await;
+}
