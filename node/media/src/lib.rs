@@ -1,4 +1,4 @@
-//! Pure media: frame parsers, the mount log, splicing of epochs, ICY metadata, playlists.
+//! Pure media: frame parsers, the mount log, splicing of epochs, ICY metadata, playlists, HLS.
 //!
 //! What derives `Serialize` is handed to the next version in an upgrade: a new field needs `#[serde(default)]`.
 
@@ -7,21 +7,25 @@ mod backlog;
 mod change;
 mod codec;
 mod dead_air;
+mod demux;
 mod detect;
 mod encoding;
 mod error;
 mod flac;
 mod follow;
 mod frame;
+pub mod hls;
 pub mod icy;
 mod log;
 mod mp3;
+mod mp4;
 mod numbered;
 mod ogg;
 mod ogg_splice;
 mod one_chain;
 mod overlap;
 mod parser;
+pub mod pieces;
 pub mod playlist;
 mod raw;
 mod silence;
@@ -29,6 +33,7 @@ mod splice;
 mod sync;
 mod text;
 mod title;
+mod track;
 mod ts;
 mod webm;
 mod webm_splice;
@@ -50,4 +55,5 @@ pub use parser::Parser;
 pub use silence::Silence;
 pub use splice::{Joint, Splicer};
 pub use title::Title;
+pub use track::{AudioCodec, FLICKS_PER_S, Track};
 pub use ts::SegmentReader;

@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Frame, FrameKind, LogError, Position};
+use crate::{Frame, FrameKind, LogError, Position, hls::SegmentMark};
 
 mod epoch;
+mod marks;
 mod progress;
 mod read;
 
@@ -81,6 +82,9 @@ pub struct MountLog {
     /// Nobody starts in older epochs.
     pub(crate) joins_from: u64,
     bytes: usize,
+    /// Where HLS's segments begin among the frames.
+    #[serde(default)]
+    marks: VecDeque<SegmentMark>,
 }
 
 /// What a frame takes of [`LogLimits::bytes_max`].
@@ -109,6 +113,7 @@ impl MountLog {
             fence: 0,
             joins_from: 0,
             bytes: 0,
+            marks: VecDeque::new(),
         }
     }
 
@@ -245,6 +250,9 @@ impl MountLog {
     fn forget_oldest(&mut self) {
         let Some(gone) = self.frames.pop_front() else { return };
         self.bytes -= cost_bytes(&gone);
+        while self.marks.front().is_some_and(|mark| mark.frame <= gone.position) {
+            self.marks.pop_front();
+        }
         if let Some(epoch) = self.epoch_mut(gone.position.epoch) {
             epoch.remove(&gone);
         }

@@ -19,7 +19,7 @@ use crate::{Cut, FrameKind};
 pub(crate) use chain::{STREAMS_MAX, Stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use page::{Marks, Page, packet_heads, pages};
+pub(crate) use page::{Marks, Page, packet_heads, packets, pages};
 
 use page::{Found, find};
 

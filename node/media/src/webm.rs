@@ -14,6 +14,8 @@ pub(crate) mod cluster;
 mod cutter;
 pub(crate) mod ebml;
 mod header;
+mod lacing;
+pub(crate) mod mux;
 pub(crate) mod setup;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -43,6 +43,11 @@ impl MountLog {
         self.frames.iter()
     }
 
+    /// The frames from a place on.
+    pub(crate) fn frames_from(&self, first: Position) -> impl Iterator<Item = &Frame> {
+        self.frames.range(self.frames.partition_point(|frame| frame.position < first)..)
+    }
+
     /// The frames after a position (from the oldest one for `None`), whole, up to `bytes_max` of them but at least one.
     ///
     /// # Errors
@@ -71,7 +76,7 @@ impl MountLog {
     }
 
     /// Whether no frame can be between the two.
-    fn follows_directly(&self, after: Position, next: Position) -> bool {
+    pub(super) fn follows_directly(&self, after: Position, next: Position) -> bool {
         if after.epoch == next.epoch {
             return after.seq.saturating_add(1) >= next.seq;
         }

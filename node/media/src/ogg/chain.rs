@@ -102,6 +102,11 @@ impl Stream {
         Ok(())
     }
 
+    /// Its header packets.
+    pub(crate) fn headers(&self) -> &[Vec<u8>] {
+        &self.headers
+    }
+
     /// Whether all its headers are there.
     pub(crate) fn complete(&self) -> bool {
         self.complete

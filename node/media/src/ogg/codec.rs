@@ -61,6 +61,15 @@ impl Codec {
         Self::parse(packet).unwrap_or(Self::Unknown)
     }
 
+    /// From Vorbis' identification and setup headers.
+    pub(crate) fn of_vorbis(first: &[u8], setup: &[u8]) -> Self {
+        let mut codec = Self::of(first);
+        if let Self::Vorbis { modes, .. } = &mut codec {
+            modes.read_setup(setup);
+        }
+        codec
+    }
+
     fn parse(packet: &[u8]) -> Option<Self> {
         if packet.starts_with(b"\x01vorbis") {
             let rate = le32(packet, 12).filter(|rate| *rate > 0)?;

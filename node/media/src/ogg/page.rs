@@ -221,3 +221,22 @@ pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a
     }
     heads
 }
+
+/// The whole packets of one stream in the bytes of a frame.
+pub(crate) fn packets(data: &Bytes, serial: u32) -> Vec<Bytes> {
+    let (mut packets, mut begun) = (Vec::new(), None::<Vec<u8>>);
+    for page in pages(data).iter().filter(|page| page.marks.serial == serial) {
+        for piece in page.pieces() {
+            match (piece.starts, piece.ends, begun.take()) {
+                (true, true, _) => packets.push(page.data.slice_ref(piece.data)),
+                (true, false, _) => begun = Some(piece.data.to_vec()),
+                (false, ends, Some(mut packet)) => {
+                    packet.extend_from_slice(piece.data);
+                    if ends { packets.push(packet.into()) } else { begun = Some(packet) }
+                }
+                (false, _, None) => {}
+            }
+        }
+    }
+    packets
+}

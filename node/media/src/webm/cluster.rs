@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::ebml::{self, Element, Vint, id};
+use super::{
+    ebml::{self, Element, Vint, id},
+    lacing::unlace,
+};
 
 /// Identifier and size of a cluster, identifier and size of its time code.
 const TIME_AT: usize = 4 + 8 + 2;
@@ -152,4 +155,19 @@ pub(crate) fn reach(cluster: &[u8]) -> (i64, i64) {
         Place::find(child.whole, element).map(|place| i64::from(place.relative))
     });
     times.fold((0, 0), |(earliest, latest), time| (earliest.min(time), latest.max(time)))
+}
+
+/// The packets of one track in one of our clusters.
+pub(crate) fn packets(cluster: &Bytes, track: u64) -> Vec<Bytes> {
+    let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[])).filter_map(|child| match child.id {
+        id::SIMPLE_BLOCK => Some(child.payload),
+        id::BLOCK_GROUP => ebml::children(child.payload).find(|child| child.id == id::BLOCK).map(|block| block.payload),
+        _ => None,
+    });
+    let packets = blocks.filter_map(|block| {
+        let Vint::Value { value, len } = ebml::vint(block) else { return None };
+        let [_, _, flags, data @ ..] = block.get(len..).filter(|_| value == track)? else { return None };
+        unlace(*flags, data)
+    });
+    packets.flatten().map(|packet| cluster.slice_ref(packet)).collect()
 }

@@ -88,6 +88,17 @@ impl Setup {
         self.tracks.iter().any(|track| track.number == number)
     }
 
+    /// Number, codec and private data (of Vorbis: the first and the last header) of the track, where there is one, as it was encoded.
+    pub(crate) fn only_track(&self) -> Option<(u64, &str, [&[u8]; 2])> {
+        let [track] = &self.tracks[..] else { return None };
+        let private: [&[u8]; 2] = match &track.private {
+            Private::None => return None,
+            Private::Whole(whole) => [whole, &[]],
+            Private::Vorbis { identification, setup } => [identification, setup],
+        };
+        track.encodings.is_empty().then_some((track.number, &track.codec, private))
+    }
+
     /// The number of the track whose key frames a listener has to wait for.
     pub(crate) fn video_track(&self) -> Option<u64> {
         self.tracks.iter().find(|track| track.kind == TYPE_VIDEO).map(|track| track.number)

@@ -1,0 +1,165 @@
+//! Takes the packets out of a log's frames, whatever their container.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::{
+    AudioCodec, Container, Frame, FrameKind, MountLog, Position, Track,
+    adts::Adts,
+    mp3::MpegAudio,
+    ogg::{self, Codec},
+    sync::{Codec as _, Found},
+    track::Packet,
+    webm::{cluster, setup::Setup},
+};
+
+const STREAMINFO_BYTES: usize = 34;
+/// Where `STREAMINFO` starts after `fLaC`, and in the first packet of FLAC in Ogg.
+const AT_STREAMINFO: (usize, usize) = (8, 17);
+/// Vorbis' comment header with no vendor and no comment.
+const NO_COMMENTS: &[u8] = b"\x03vorbis\0\0\0\0\0\0\0\0\x01";
+
+/// Takes frames in order. Video, and codecs that are not known here, have no packets.
+#[derive(Debug, Default)]
+pub(crate) struct Demuxer {
+    /// What the last header said.
+    stream: Option<Stream>,
+    /// That of the last frame of MP3 or AAC.
+    packed: Option<Arc<Track>>,
+}
+
+#[derive(Debug)]
+struct Stream {
+    track: Arc<Track>,
+    /// Tells how long packets are.
+    codec: Codec,
+    /// Ogg's serial, or WebM's track number.
+    id: u64,
+}
+
+impl Demuxer {
+    /// For the frames from this place of a log on.
+    pub(crate) fn at(log: &MountLog, position: Position) -> Self {
+        let header = log.header_for(position).zip(log.container(position.epoch));
+        Self { stream: header.and_then(|(header, container)| Stream::of(container, &header.data)), packed: None }
+    }
+
+    /// The packets of the next frame and their track; `None` where it has no sound.
+    pub(crate) fn push(&mut self, container: Container, frame: &Frame) -> Option<(Arc<Track>, Vec<Packet>)> {
+        match frame.kind {
+            FrameKind::Title => return None,
+            FrameKind::Header => {
+                self.stream = Stream::of(container, &frame.data);
+                return None;
+            }
+            FrameKind::Join | FrameKind::Continue => {}
+        }
+        let packets = match container {
+            Container::Mp3 | Container::Adts => return self.packed(container, &frame.data),
+            Container::Bytes => return None,
+            Container::Flac => vec![frame.data.clone()],
+            Container::Ogg => ogg::packets(&frame.data, u32::try_from(self.stream.as_ref()?.id).ok()?),
+            Container::WebM => cluster::packets(&frame.data, self.stream.as_ref()?.id),
+        };
+        let Stream { track, codec, .. } = self.stream.as_ref()?;
+        let timed = |data: Bytes| {
+            // Half of its own block, in Vorbis: that adds up to the same, and needs no packet before it.
+            let samples = u32::try_from(codec.units_of(&[&data], codec.block(&data))).ok()?;
+            (samples > 0 && !data.is_empty()).then_some(Packet { data, samples })
+        };
+        let packets: Vec<_> = packets.into_iter().filter_map(timed).collect();
+        (!packets.is_empty()).then(|| (track.clone(), packets))
+    }
+
+    fn packed(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
+        let is_aac = container == Container::Adts;
+        let Found::Header(header) = (if is_aac { Adts::header(data) } else { MpegAudio::header(data) }) else {
+            return None;
+        };
+        let (codec, config) = match data[..] {
+            // Object type, index of the rate, channels (ISO 14496-3 §1.6.2.1).
+            [_, _, third, fourth, ..] if is_aac => {
+                let [object, rate, channels] =
+                    [(third >> 6) + 1, third >> 2 & 15, (third & 1) << 2 | fourth >> 6].map(u16::from);
+                (AudioCodec::Aac, (object << 11 | rate << 7 | channels << 3).to_be_bytes().to_vec().into())
+            }
+            _ => (AudioCodec::Mp3, Bytes::new()),
+        };
+        let track = Track { codec, rate_hz: header.rate_hz, channels: header.channels, config };
+        self.packed.take_if(|known| **known != track);
+        let track = self.packed.get_or_insert_with(|| track.into()).clone();
+        Some((track, vec![Packet { data: data.clone(), samples: header.samples }]))
+    }
+}
+
+impl Track {
+    /// What a log is heard in now; `None` where it is empty, video, or of a codec that is not known here.
+    #[must_use]
+    pub fn of(log: &MountLog) -> Option<Arc<Self>> {
+        let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
+        let mut demuxer = Demuxer::at(log, last.position);
+        let packed = demuxer.push(log.container(last.position.epoch)?, last).map(|(track, _)| track);
+        packed.or(demuxer.stream.map(|stream| stream.track))
+    }
+}
+
+impl Stream {
+    fn of(container: Container, header: &Bytes) -> Option<Self> {
+        match container {
+            Container::Flac => Self::flac(header.get(AT_STREAMINFO.0..)?, 0),
+            Container::Ogg => {
+                let mut streams = ogg::streams(header);
+                streams.retain(|stream| stream.codec != Codec::Skeleton);
+                let [only] = &streams[..] else { return None };
+                match (&only.codec, only.headers(), only.serial.into()) {
+                    (Codec::Opus { .. }, [head, ..], id) => Self::opus(head, id),
+                    (Codec::Flac { .. }, [first, ..], id) => Self::flac(first.get(AT_STREAMINFO.1..)?, id),
+                    (Codec::Vorbis { .. }, [first, _, setup], id) => Self::vorbis(first, setup, id),
+                    _ => None,
+                }
+            }
+            Container::WebM => match Setup::of_header(header)?.only_track()? {
+                (id, "A_OPUS", [head, _]) => Self::opus(head, id),
+                (id, "A_FLAC", [private, _]) => Self::flac(private.get(AT_STREAMINFO.0..)?, id),
+                (id, "A_VORBIS", [first, setup]) => Self::vorbis(first, setup, id),
+                _ => None,
+            },
+            Container::Mp3 | Container::Adts | Container::Bytes => None,
+        }
+    }
+
+    fn new(id: u64, codec: Codec, config: Vec<u8>) -> Option<Self> {
+        let (audio, rate_hz, channels) = match codec {
+            Codec::Opus { channels } => (AudioCodec::Opus, 48_000, channels),
+            Codec::Flac { rate, channels, .. } => (AudioCodec::Flac, rate, channels),
+            Codec::Vorbis { rate, channels, .. } => (AudioCodec::Vorbis, rate, channels),
+            _ => return None,
+        };
+        Some(Self { track: Track { codec: audio, rate_hz, channels, config: config.into() }.into(), codec, id })
+    }
+
+    fn opus(head: &[u8], id: u64) -> Option<Self> {
+        let codec = Codec::of(head);
+        let config = codec.setup(&[head.to_vec()]).filter(|head| head.len() >= 19)?;
+        Self::new(id, codec, config)
+    }
+
+    fn flac(info: &[u8], id: u64) -> Option<Self> {
+        let mut info = *info.first_chunk::<STREAMINFO_BYTES>()?;
+        // Sizes of frames, length and MD5 are those of one file.
+        info[4..10].fill(0);
+        info[13] &= 0xf0;
+        info[14..].fill(0);
+        let rate = Some(u32::from_be_bytes([0, info[10], info[11], info[12]]) >> 4).filter(|rate| *rate > 0)?;
+        Self::new(id, Codec::Flac { rate, channels: (info[12] >> 1 & 7) + 1, packets: None }, info.to_vec())
+    }
+
+    fn vorbis(first: &[u8], setup: &[u8], id: u64) -> Option<Self> {
+        let mut first = *first.first_chunk::<30>()?;
+        // Bit rates are hints.
+        first[16..28].fill(0);
+        let lacing = [2, first.len() as u8, NO_COMMENTS.len() as u8];
+        Self::new(id, Codec::of_vorbis(&first, setup), [&lacing[..], &first, NO_COMMENTS, setup].concat())
+    }
+}

@@ -1,0 +1,83 @@
+//! Marks where segments begin. Only the origin does this.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::{SEGMENT_S, SegmentMark};
+use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track::FLICKS_PER_S};
+
+const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
+
+/// Marks one epoch's segments, on the timeline of the epochs before.
+///
+/// Segment N has the packets that start in the Nth four seconds of the timeline. So mounts whose timelines agree are cut alike.
+#[derive(Debug)]
+pub struct Segmenter {
+    container: Container,
+    demuxer: Demuxer,
+    /// When the next packet plays.
+    time_flicks: u64,
+    /// The number of the segment that is open, and its track.
+    open: Option<(u64, Arc<Track>)>,
+    discontinuity: u64,
+    title: Bytes,
+}
+
+impl Segmenter {
+    /// For frames of this type that follow what `log` holds. Where that has no timeline, one begins at `start_s`.
+    #[must_use]
+    pub fn new(log: &MountLog, content_type: &str, start_s: u64) -> Self {
+        let mut it = Self {
+            container: Container::of_mime(content_type),
+            demuxer: log.newest().map(|newest| Demuxer::at(log, newest)).unwrap_or_default(),
+            time_flicks: (start_s / SEGMENT_S).saturating_mul(SEGMENT_FLICKS),
+            open: None,
+            discontinuity: 0,
+            title: log.title().unwrap_or_default(),
+        };
+        if let Some(mark) = log.marks().next_back()
+            && let Some((track, packets)) = log.packets_between(mark, None)
+        {
+            it.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
+            (it.open, it.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
+        } else if let Some(mark) = log.marks().next_back() {
+            // Frames of the open segment are missing here: nobody must take what follows for its rest.
+            it.time_flicks = mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS);
+            it.discontinuity = mark.discontinuity.saturating_add(1);
+        }
+        it
+    }
+
+    /// The marks within the next frames.
+    pub fn push(&mut self, frames: &[Frame]) -> Vec<SegmentMark> {
+        let mut marks = Vec::new();
+        for frame in frames {
+            if frame.kind == FrameKind::Title {
+                self.title = frame.data.clone();
+            }
+            let Some((track, packets)) = self.demuxer.push(self.container, frame) else { continue };
+            if let Some((number, _)) = self.open.take_if(|(_, open)| *open != track) {
+                self.time_flicks = number.saturating_add(1).saturating_mul(SEGMENT_FLICKS);
+                self.discontinuity = self.discontinuity.saturating_add(1);
+            }
+            for (index, packet) in (0..).zip(&packets) {
+                let due = self.time_flicks / SEGMENT_FLICKS;
+                let next = self.open.as_ref().map_or(Some(due), |(open, _)| (due > *open).then(|| open + 1));
+                if let Some(number) = next {
+                    self.open = Some((number, track.clone()));
+                    marks.push(SegmentMark {
+                        number,
+                        frame: frame.position,
+                        packet: index,
+                        start_flicks: self.time_flicks,
+                        discontinuity: self.discontinuity,
+                        title: self.title.clone(),
+                    });
+                }
+                self.time_flicks = self.time_flicks.saturating_add(track.flicks(packet));
+            }
+        }
+        marks
+    }
+}

@@ -1,0 +1,173 @@
+use bytes::Bytes;
+use proptest::prelude::*;
+
+use super::*;
+use crate::{
+    Cut, EpochStart, FLICKS_PER_S, LogLimits, MountLog, Parser, Position, Splicer,
+    ogg::tests::{OPUS_20_MS, opus, opus_head, opus_tags, page},
+    pieces::PieceReader,
+};
+
+/// The timeline begins with segment 100.
+const START_S: u64 = 100 * SEGMENT_S;
+
+/// MP3 frames of 24 ms (48 kHz), or of 36 (32 kHz), each with its number in it.
+fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
+    let (rate, len) = if is_48_khz { (0x94, 384) } else { (0x98, 576) };
+    let frame = |n: u32| [&[0xff, 0xfb, rate, 0x44][..], &vec![0x55; len - 8], &n.to_be_bytes()].concat();
+    let mut parser = Parser::new("audio/mpeg");
+    [parser.push(&numbers.flat_map(frame).collect()), parser.finish()].concat()
+}
+
+/// What an origin does with a source.
+fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
+    let (mut splicer, mut segmenter) =
+        (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S));
+    log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+    let mut frames: Vec<_> = (!title.is_empty()).then(|| splicer.title_without_chain(title)).into_iter().collect();
+    frames.extend(cuts.into_iter().flat_map(|cut| splicer.push(cut)));
+    for frame in frames {
+        let marks = segmenter.push(std::slice::from_ref(&frame));
+        log.append(frame).unwrap();
+        marks.into_iter().for_each(|mark| log.push_mark(mark));
+    }
+}
+
+/// What a follower does with these frames of a log.
+fn copy(from: &MountLog, to: &mut MountLog, wanted: impl Fn(Position) -> bool) {
+    for frame in from.frames().filter(|frame| wanted(frame.position)) {
+        to.begin_epoch(from.epoch_start(frame.position.epoch).unwrap().clone()).unwrap();
+        from.header_for(frame.position).into_iter().for_each(|header| to.set_header(header));
+        to.append_after_gap(frame.clone()).unwrap();
+        from.marks().for_each(|mark| to.push_mark(mark.clone()));
+    }
+}
+
+fn empty() -> MountLog {
+    MountLog::new(LogLimits::default())
+}
+
+fn segments(log: &MountLog) -> Vec<Segment> {
+    log.marks().filter_map(|mark| Segment::of(log, mark.number)).collect()
+}
+
+fn without_tag(segment: &Segment) -> Bytes {
+    segment.data.slice(10 + segment.data[6..10].iter().fold(0, |size, byte| size << 7 | usize::from(*byte))..)
+}
+
+proptest! {
+    // Each case is half a minute of sound.
+    #![proptest_config(ProptestConfig::with_cases(16))]
+
+    #[test]
+    fn origins_change_and_followers_come_anywhere_and_no_segment_shows_it(changes in 1..1_199u32, joins in 0..1_200u64) {
+        let (mut whole, mut spliced, mut follower) = (empty(), empty(), empty());
+        send(&mut whole, 1, "audio/mpeg", "A", mp3(0..1_200, true));
+        let mut cuts = mp3(0..1_200, true);
+        let later = cuts.split_off(changes as usize);
+        send(&mut spliced, 1, "audio/mpeg", "A", cuts);
+        send(&mut spliced, 5, "audio/mpeg", "", later);
+        let data = |log| segments(log).into_iter().map(|segment| segment.data).collect::<Vec<_>>();
+        prop_assert_eq!(data(&whole).len(), 7);
+        prop_assert!(data(&whole) == data(&spliced));
+        copy(&whole, &mut follower, |position| position.seq >= joins);
+        prop_assert!(segments(&whole).ends_with(&segments(&follower)));
+        let heard: Vec<u8> = segments(&spliced).iter().flat_map(without_tag).collect();
+        prop_assert!(mp3(0..1_200, true).into_iter().flat_map(|cut| cut.data).collect::<Vec<_>>().starts_with(&heard));
+    }
+
+    #[test]
+    fn the_numbered_stream_goes_on_at_the_very_next_frame(had in 0..299u64) {
+        let mut log = empty();
+        send(&mut log, 1, "audio/mpeg", "", mp3(0..150, true));
+        send(&mut log, 2, "audio/mpeg", "B", mp3(150..300, true));
+        let after = if had < 150 { Position { epoch: 1, seq: had } } else { Position { epoch: 2, seq: had - 149 } };
+        let mut reader = PieceReader::new(&log, Some(after), 0, vec!["audio/mpeg".into()]).unwrap();
+        let pieces: Vec<_> = std::iter::from_fn(|| reader.next(&log).unwrap()).collect();
+        let heard: Vec<u8> = pieces.iter().flat_map(|piece| piece.data.clone()).collect();
+        let sent = mp3(0..300, true).into_iter().skip(had as usize + 1).flat_map(|cut| cut.data);
+        prop_assert!(heard.into_iter().eq(sent));
+        prop_assert_eq!(pieces.iter().filter_map(|piece| piece.title.as_deref()).collect::<Vec<_>>(), ["B"]);
+        prop_assert_eq!(pieces.last().map(|piece| piece.upto), log.newest());
+    }
+}
+
+proptest! {
+    #[test]
+    fn no_header_makes_a_panic(kind in 0..3usize, at in 0..40usize, byte: u8) {
+        let (content_type, mut stream) = [
+            ("audio/flac", crate::flac::tests::flac(3)),
+            ("audio/aac", [0xff, 0xf0, 0x50, 0x80, 0x01, 0x5f, 0xfc, 1, 2, 3].repeat(9)),
+            ("audio/ogg", opus_head(2, 56)),
+        ][kind].clone();
+        let at = at % stream.len();
+        stream[at] = byte;
+        if kind == 2 {
+            stream = [page(2, 0, 7, 0, &[&stream[..=at]]), opus(7, "a", 3).slice(47..)].concat();
+        }
+        let mut log = empty();
+        send(&mut log, 1, content_type, "", Parser::new(content_type).push(&stream.into()));
+        PieceReader::new(&log, None, u64::MAX, Vec::new()).map(|mut reader| reader.next(&log).unwrap());
+    }
+}
+
+#[test]
+fn a_segment_with_a_gap_is_none() {
+    let (mut origin, mut follower) = (empty(), empty());
+    send(&mut origin, 1, "audio/mpeg", "", mp3(0..600, true));
+    copy(&origin, &mut follower, |position| position.seq != 200);
+    assert_eq!(segments(&follower).iter().map(|segment| segment.mark.number).collect::<Vec<_>>(), [100, 102]);
+}
+
+#[test]
+fn frames_that_the_next_origin_never_had_are_in_no_segment() {
+    let (mut dead, mut next, mut follower) = (empty(), empty(), empty());
+    send(&mut dead, 1, "audio/mpeg", "", mp3(0..170, true));
+    copy(&dead, &mut next, |position| position.seq < 160);
+    copy(&dead, &mut follower, |_| true);
+    send(&mut next, 2, "audio/mpeg", "", mp3(1_000..1_200, true));
+    copy(&next, &mut follower, |position| position.epoch == 2);
+    assert_eq!(segments(&next).len(), 2);
+    assert_eq!(segments(&follower), segments(&next));
+}
+
+#[test]
+fn another_format_is_a_discontinuity() {
+    let mut log = empty();
+    send(&mut log, 1, "audio/mpeg", "", mp3(0..200, true));
+    send(&mut log, 2, "audio/mpeg", "", mp3(0..120, false));
+    insta::assert_snapshot!(playlist::media("a.hls", &segments(&log)), @r"
+    #EXTM3U
+    #EXT-X-VERSION:3
+    #EXT-X-TARGETDURATION:4
+    #EXT-X-MEDIA-SEQUENCE:100
+    #EXT-X-DISCONTINUITY-SEQUENCE:0
+    #EXTINF:4.008000,
+    a.hls/100.mp3
+    #EXTINF:0.792000,
+    a.hls/101.mp3
+    #EXT-X-DISCONTINUITY
+    #EXTINF:4.032000,
+    a.hls/102.mp3
+    ");
+}
+
+#[test]
+fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
+    let long = page(4, 250 * 960, 8, 2, &[OPUS_20_MS; 250]);
+    let second = [page(2, 0, 8, 0, &[&opus_head(2, 99)]), page(0, 0, 8, 1, &[&opus_tags("b")]), long].concat();
+    let mut log = empty();
+    send(
+        &mut log,
+        1,
+        "audio/ogg",
+        "Title",
+        Parser::new("audio/ogg").push(&[&opus(7, "a", 35)[..], &second].concat().into()),
+    );
+    let [first, second] = &segments(&log)[..] else { panic!("{:?}", log.marks().collect::<Vec<_>>()) };
+    assert_eq!([first.duration_flicks, second.duration_flicks], [SEGMENT_S * FLICKS_PER_S; 2]);
+    assert_eq!((second.mark.packet, second.mark.frame, second.mark.discontinuity), (25, second.end, 0));
+    assert!(first.init.is_some() && first.init == second.init);
+    assert!(second.data.ends_with(&[b"mdat", &OPUS_20_MS.repeat(200)[..]].concat()));
+    assert!(second.data.windows(6).any(|part| part == b"\x03Title"));
+}

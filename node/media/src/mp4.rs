@@ -1,0 +1,133 @@
+//! Fragmented MP4 (ISO 14496-12) with one track of sound, for HLS and for browsers' Media Source Extensions.
+
+use crate::{
+    AudioCodec, Track,
+    track::{Packet, rescale},
+};
+
+const TRACK_ID: [u8; 4] = 1u32.to_be_bytes();
+/// The matrix that turns nothing.
+const UNITY: [u32; 9] = [0x1_0000, 0, 0, 0, 0x1_0000, 0, 0, 0, 0x4000_0000];
+const HEAD_BYTES: usize = 8;
+/// What an event with an ID3 tag in it is called (AOM, "Carriage of ID3 Timed Metadata in CMAF").
+const ID3_SCHEME: &[u8] = b"https://aomedia.org/emsg/ID3\0";
+
+fn boxed(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
+    let body = parts.concat();
+    [&be32(HEAD_BYTES + body.len())[..], name, &body].concat()
+}
+
+/// A box with version and flags, which are one word.
+fn full(name: &[u8; 4], version_and_flags: u32, parts: &[&[u8]]) -> Vec<u8> {
+    boxed(name, &[&version_and_flags.to_be_bytes(), &parts.concat()])
+}
+
+/// Nothing here is larger than a mount log.
+fn be32(size: usize) -> [u8; 4] {
+    u32::try_from(size).unwrap_or(u32::MAX).to_be_bytes()
+}
+
+/// The initialization segment; `None` for Vorbis, which has no place in MP4.
+pub(crate) fn init(track: &Track) -> Option<Vec<u8>> {
+    let (rate, matrix) = (track.rate_hz.to_be_bytes(), UNITY.map(u32::to_be_bytes).concat());
+    let none = |name| full(name, 0, &[&[0; 4]]);
+    let entries = full(b"stsd", 0, &[&be32(1), &sample_entry(track)?]);
+    let table =
+        boxed(b"stbl", &[&entries, &none(b"stts"), &none(b"stsc"), &full(b"stsz", 0, &[&[0; 8]]), &none(b"stco")]);
+    let in_this_file = boxed(b"dinf", &[&full(b"dref", 0, &[&be32(1), &full(b"url ", 1, &[])])]);
+    let media = boxed(
+        b"mdia",
+        &[
+            // The language is "und".
+            &full(b"mdhd", 0, &[&[0; 8], &rate, &[0; 4], &[0x55, 0xc4, 0, 0]]),
+            &full(b"hdlr", 0, &[&[0; 4], b"soun", &[0; 13]]),
+            &boxed(b"minf", &[&none(b"smhd"), &in_this_file, &table]),
+        ],
+    );
+    let (full_volume, normal_speed) = ([1, 0], [0, 1, 0, 0]);
+    let head = full(b"tkhd", 3, &[&[0; 8], &TRACK_ID, &[0; 20], &full_volume, &[0; 2], &matrix, &[0; 8]]);
+    let movie = boxed(
+        b"moov",
+        &[
+            &full(
+                b"mvhd",
+                0,
+                &[&[0; 8], &rate, &[0; 4], &normal_speed, &full_volume, &[0; 10], &matrix, &[0; 24], &be32(2)],
+            ),
+            &boxed(b"trak", &[&head, &media]),
+            &boxed(b"mvex", &[&full(b"trex", 0, &[&TRACK_ID, &be32(1), &[0; 12]])]),
+        ],
+    );
+    Some([boxed(b"ftyp", &[b"iso6", &[0; 4], b"iso6mp41"]), movie].concat())
+}
+
+fn sample_entry(track: &Track) -> Option<Vec<u8>> {
+    let (mut bits, config) = (16, &track.config[..]);
+    let (name, specific) = match track.codec {
+        AudioCodec::Vorbis => return None,
+        AudioCodec::Aac => (b"mp4a", elementary_stream(0x40, config)),
+        AudioCodec::Mp3 => (b"mp4a", elementary_stream(if track.rate_hz >= 32_000 { 0x6b } else { 0x69 }, config)),
+        AudioCodec::Opus => {
+            // `OpusHead` with its numbers the other way round ("Encapsulation of Opus in ISO Base Media File Format" §4.3.2).
+            let [channels, _, _, _, _, _, _, gain_low, gain_high, ref mapping @ ..] = *config.get(9..)? else {
+                return None;
+            };
+            (
+                b"Opus",
+                boxed(b"dOps", &[&[0, channels, 0, 0], &track.rate_hz.to_be_bytes(), &[gain_high, gain_low], mapping]),
+            )
+        }
+        AudioCodec::Flac => {
+            bits = ((config.get(12)? & 1) << 4 | config.get(13)? >> 4) + 1;
+            (b"fLaC", full(b"dfLa", 0, &[&[0x80, 0, 0, 34], config]))
+        }
+    };
+    // The field has 16 bits: higher rates are said by the codec's own box, and here as a fraction of them.
+    let rate = (0..u32::BITS).find_map(|halved| u16::try_from(track.rate_hz >> halved).ok())?;
+    let format = [0, track.channels, 0, bits, 0, 0, 0, 0];
+    Some(boxed(name, &[&[0, 0, 0, 0, 0, 0, 0, 1], &[0; 8], &format, &rate.to_be_bytes(), &[0; 2], &specific]))
+}
+
+/// ISO 14496-1 §7.2.6.5; all its descriptors are shorter than 128 bytes.
+fn elementary_stream(object_type: u8, config: &[u8]) -> Vec<u8> {
+    let descriptor = |tag: u8, parts: &[&[u8]]| [&[tag, parts.concat().len() as u8][..], &parts.concat()].concat();
+    let specific = if config.is_empty() { Vec::new() } else { descriptor(5, &[config]) };
+    let decoder = descriptor(4, &[&[object_type, 0x15], &[0; 11], &specific]);
+    full(b"esds", 0, &[&descriptor(3, &[&[0, 1, 0], &decoder, &descriptor(6, &[&[2]])])])
+}
+
+/// A packet as MP4 has it: AAC without the header of ADTS.
+fn sample<'a>(track: &Track, packet: &'a Packet) -> &'a [u8] {
+    match (track.codec, &packet.data[..]) {
+        (AudioCodec::Aac, [_, flags, ..]) => packet.data.get(if flags & 1 == 0 { 9 } else { 7 }..).unwrap_or_default(),
+        (_, whole) => whole,
+    }
+}
+
+/// A fragment whose first packet plays at `start_flicks`. Numbers grow from one to the next.
+pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &[Packet]) -> Vec<u8> {
+    let samples: Vec<_> = packets.iter().map(|packet| sample(track, packet)).collect();
+    let row = |(packet, sample): (&Packet, &&[u8])| [packet.samples.to_be_bytes(), be32(sample.len())];
+    let rows: Vec<u8> = packets.iter().zip(&samples).flat_map(row).flatten().collect();
+    let head = |data_offset: usize| {
+        let track = boxed(
+            b"traf",
+            &[
+                // Offsets count from the start of `moof`.
+                &full(b"tfhd", 0x2_0000, &[&TRACK_ID]),
+                &full(b"tfdt", 1 << 24, &[&rescale(start_flicks, track.rate_hz).to_be_bytes()]),
+                // An offset, and each sample's duration and size.
+                &full(b"trun", 0x301, &[&be32(packets.len()), &be32(data_offset), &rows]),
+            ],
+        );
+        boxed(b"moof", &[&full(b"mfhd", 0, &[&(number as u32).to_be_bytes()]), &track])
+    };
+    [head(head(0).len() + HEAD_BYTES), boxed(b"mdat", &samples)].concat()
+}
+
+/// An event that carries an ID3 tag; it stands before its fragment.
+pub(crate) fn id3_event(track: &Track, number: u64, start_flicks: u64, tag: &[u8]) -> Vec<u8> {
+    let (rate, time) = (track.rate_hz.to_be_bytes(), rescale(start_flicks, track.rate_hz).to_be_bytes());
+    let (until_the_next, id) = ([0xff; 4], (number as u32).to_be_bytes());
+    full(b"emsg", 1 << 24, &[&rate, &time, &until_the_next, &id, ID3_SCHEME, b"\0", tag])
+}

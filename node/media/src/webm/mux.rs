@@ -1,0 +1,57 @@
+//! Vorbis as WebM, the only container in which browsers' Media Source Extensions take it.
+
+use super::ebml::{self, id};
+use crate::{
+    Track,
+    track::{Packet, rescale},
+};
+
+/// Time codes are microseconds: with milliseconds packets would overlap, and browsers cut off what overlaps.
+const TICKS_PER_S: u32 = 1_000_000;
+
+fn element(id: u32, parts: &[&[u8]]) -> Vec<u8> {
+    let mut out = Vec::new();
+    ebml::put(&mut out, id, &parts.concat());
+    out
+}
+
+fn uint(id: u32, value: u64) -> Vec<u8> {
+    element(id, &[&value.to_be_bytes()])
+}
+
+/// The initialization segment.
+pub(crate) fn init(track: &Track) -> Vec<u8> {
+    let rate = element(id::SAMPLING_FREQUENCY, &[&f64::from(track.rate_hz).to_be_bytes()]);
+    let entry = [
+        uint(id::TRACK_NUMBER, 1),
+        uint(id::TRACK_UID, 1),
+        uint(id::TRACK_TYPE, 2),
+        element(id::CODEC_ID, &[b"A_VORBIS"]),
+        element(id::CODEC_PRIVATE, &[&track.config]),
+        element(id::AUDIO, &[&rate, &uint(id::CHANNELS, track.channels.into())]),
+    ];
+    let mut out = element(id::EBML, &[&element(id::DOC_TYPE, &[b"webm"])]);
+    ebml::put_id(&mut out, id::SEGMENT);
+    out.extend(ebml::SIZE_UNKNOWN);
+    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / TICKS_PER_S).into())]));
+    out.extend(element(id::TRACKS, &[&element(id::TRACK_ENTRY, &[&entry.concat()])]));
+    out
+}
+
+/// Clusters whose first packet plays at `start_flicks`; each reaches as far as a block's time can say.
+pub(crate) fn clusters(track: &Track, start_flicks: u64, packets: &[Packet]) -> Vec<u8> {
+    let (mut clusters, mut flicks) = (Vec::<(u64, Vec<u8>)>::new(), start_flicks);
+    for packet in packets {
+        let start = rescale(flicks, TICKS_PER_S);
+        flicks = flicks.saturating_add(track.flicks(packet));
+        let relative = clusters.last().and_then(|(time, _)| i16::try_from(start - time).ok());
+        let block = element(id::BLOCK, &[&[0x81], &relative.unwrap_or(0).to_be_bytes(), &[0], &packet.data]);
+        let group =
+            element(id::BLOCK_GROUP, &[&block, &uint(id::BLOCK_DURATION, rescale(flicks, TICKS_PER_S) - start)]);
+        match clusters.last_mut().filter(|_| relative.is_some()) {
+            Some((_, groups)) => groups.extend(group),
+            None => clusters.push((start, group)),
+        }
+    }
+    clusters.iter().flat_map(|(time, groups)| element(id::CLUSTER, &[&uint(id::TIMECODE, *time), groups])).collect()
+}
