@@ -13,6 +13,7 @@ mod pem;
 mod provider;
 mod public;
 mod server;
+mod tickets;
 
 pub use certificate::{Facts, facts};
 pub use error::TlsError;

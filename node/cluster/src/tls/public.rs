@@ -3,6 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use autoradio_watched::{News, Watched};
+use ring::hkdf::{HKDF_SHA256, Prk, Salt};
 use rustls::{
     CipherSuite, ServerConfig,
     client::verify_server_name,
@@ -14,7 +15,7 @@ use rustls::{
 };
 use tokio::sync::watch;
 
-use super::{Facts, TlsError, TlsFiles, contents::Contents, facts, pem, provider, server::ALPN};
+use super::{Facts, TlsError, TlsFiles, contents::Contents, facts, pem, provider, server::ALPN, tickets::Tickets};
 
 /// Chosen where the client has them: each byte of each listener is encrypted by itself, and these take least.
 const CHEAPEST: [CipherSuite; 3] = [
@@ -27,6 +28,8 @@ const CHEAPEST: [CipherSuite; 3] = [
 #[derive(Clone, Debug)]
 pub struct Certified {
     key: Arc<CertifiedKey>,
+    /// What the keys of session tickets follow from.
+    pub(super) ticket_secret: Arc<Prk>,
     /// What it says of itself.
     pub facts: Facts,
 }
@@ -49,8 +52,10 @@ impl Certified {
         let unfit = |reason: String| TlsError::Unfit { cert: chain.1.into(), key: key.1.into(), reason };
         let certificates = pem::certificates(chain.0, chain.1)?;
         let facts = certificates.first().and_then(facts).ok_or_else(|| unfit("the certificate is damaged".into()))?;
-        let key = CertifiedKey::from_der(certificates, pem::key(key.0, key.1)?, &provider());
-        Ok(Self { key: Arc::new(key.map_err(|error| unfit(error.to_string()))?), facts })
+        let key = pem::key(key.0, key.1)?;
+        let ticket_secret = Salt::new(HKDF_SHA256, b"autoradio session tickets 1").extract(key.secret_der()).into();
+        let key = CertifiedKey::from_der(certificates, key, &provider()).map_err(|error| unfit(error.to_string()))?;
+        Ok(Self { key: key.into(), ticket_secret, facts })
     }
 
     /// Whether it is good for this name or address.
@@ -95,6 +100,7 @@ impl PublicCertificate {
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(self.clone()));
         config.ignore_client_order = true;
+        config.ticketer = Arc::new(Tickets(self.clone()));
         // Who offers nothing that is listed is refused, and small radios speak HTTP/1.0.
         config.alpn_protocols = ALPN.into_iter().chain([&b"http/1.0"[..]]).map(<[u8]>::to_vec).collect();
         Arc::new(config)
