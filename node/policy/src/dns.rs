@@ -4,7 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use autoradio_machine::Member;
 
-use crate::{ClusterView, dice::Dice, fitness::usable, host::node_host, settings::ClusterSettings};
+use crate::{
+    ClusterView,
+    dice::Dice,
+    fitness::{is_prompt, usable},
+    host::node_host,
+    settings::ClusterSettings,
+};
 
 /// Most addresses in one answer: it stays under 512 bytes with room to spare, and no client tries more.
 pub const MAX_ADDRESSES: usize = 8;
@@ -199,7 +205,11 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
         qtype::A | qtype::AAAA => {
             let of_kind = |ip: &IpAddr| is_kind(ip, kind);
             // By family: a fit node with IPv6 only must not hide the others from listeners with IPv4 only.
-            let nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
+            let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
+            // Players of HLS ask with each request, and VLC hangs for minutes on a dead address.
+            if nodes.iter().any(|id| is_prompt(view, *id)) {
+                nodes.retain(|id| is_prompt(view, *id));
+            }
             let mut ips: Vec<IpAddr> = Vec::new();
             for member in nodes.iter().filter_map(|id| view.catalog.members.get(id)) {
                 for ip in member.public.ips.iter().filter(|ip| of_kind(ip)) {

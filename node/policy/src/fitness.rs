@@ -6,6 +6,8 @@ use crate::{ClusterView, Load, own_address::is_behind_nat};
 
 /// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost.
 pub const HEARD_LIMIT_MS: u64 = 3_000;
+/// A node that was not heard for so long has missed a report. With the half second that a view may be old, its death shows within two.
+const PROMPT_LIMIT_MS: u64 = 1_400;
 /// A node is full at this share of its bounds, in per cent: listeners come faster than reports.
 pub const FULL_PERCENT: u64 = 90;
 
@@ -67,6 +69,12 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|heard| heard.age_ms < HEARD_LIMIT_MS)
+}
+
+/// Whether the node's last report came on time. For what is cheap to be wrong about, and dear to be late with.
+#[must_use]
+pub fn is_prompt(view: &ClusterView, node: NodeId) -> bool {
+    view.loads.get(&node).is_some_and(|heard| heard.age_ms < PROMPT_LIMIT_MS)
 }
 
 /// Listeners as per cent of `--max-clients`; 0 where there is no bound.

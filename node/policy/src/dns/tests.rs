@@ -37,6 +37,16 @@ fn is_nodata(answer: &Answer) -> bool {
 }
 
 #[test]
+fn a_node_that_misses_one_report_is_left_out_unless_all_do() {
+    let mut it = Example::nodes(3);
+    let counts = [(1, 1_300), (1, 1_500), (2, 1_500), (3, 1_500)].map(|(node, age_ms)| {
+        it.heard(node).age_ms = age_ms;
+        ips(&ask(&it, "radio.test", qtype::A)).len()
+    });
+    assert_eq!(counts, [3, 2, 1, 3]);
+}
+
+#[test]
 fn the_apex_gives_fit_nodes() {
     let mut it = Example::nodes(4);
     it.heard(2).age_ms = 5_000;
