@@ -5,7 +5,7 @@ use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use crate::duration;
 
 /// Names that `--clear` takes.
-pub(crate) const SETTINGS: [&str; 16] = [
+pub(crate) const SETTINGS: [&str; 18] = [
     "burst",
     "hold",
     "max-listeners",
@@ -13,6 +13,8 @@ pub(crate) const SETTINGS: [&str; 16] = [
     "source-timeout",
     "chain",
     "sid",
+    "hls-aac",
+    "variants",
     "public",
     "title",
     "description",
@@ -48,6 +50,12 @@ pub(crate) struct Settings {
     /// Its stream id in SHOUTcast's addresses; the mount with 1 plays at /;
     #[arg(long, value_name = "NUMBER")]
     pub(crate) sid: Option<u32>,
+    /// Transcode its HLS to AAC, which every browser plays; needs liquidsoap, and makes the mount PATH.aac
+    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) hls_aac: Option<bool>,
+    /// Other bit rates of the same programme, by commas, for PATH.hls/variants.m3u8
+    #[arg(long, value_name = "MOUNT", value_delimiter = ',')]
+    pub(crate) variants: Vec<String>,
     /// Let directories list the mount
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) public: Option<bool>,
@@ -149,6 +157,8 @@ impl Settings {
             source_timeout_ms: self.source_timeout,
             chain: self.chain,
             sid: self.sid,
+            hls_aac: self.hls_aac,
+            variants: self.variants.clone(),
             public: self.public,
             title: self.title.clone(),
             description: self.description.clone(),
@@ -171,6 +181,8 @@ impl Settings {
             "source-timeout" => self.source_timeout.is_some(),
             "chain" => self.chain.is_some(),
             "sid" => self.sid.is_some(),
+            "hls-aac" => self.hls_aac.is_some(),
+            "variants" => !self.variants.is_empty(),
             "public" => self.public.is_some(),
             "title" => self.title.is_some(),
             "description" => self.description.is_some(),

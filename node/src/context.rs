@@ -64,6 +64,7 @@ impl Context {
             peers: peers.clone(),
             on_air: OnAir::default(),
             handover: Arc::default(),
+            hls: autoradio_air::HlsListeners::default(),
             transcoders: autoradio_air::Transcoders::default(),
             metrics: metrics.air.clone(),
             reporter: Arc::new(Reporter::new(config.name.clone(), metrics.air.clone(), plain_addresses)),

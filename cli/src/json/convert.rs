@@ -100,6 +100,8 @@ impl From<wire::MountSettings> for Settings {
             fallback: it.fallback,
             fallback_after_ms: it.fallback_after_ms,
             silence_after_ms: it.silence_after_ms,
+            hls_aac: it.hls_aac.unwrap_or_default(),
+            variants: it.variants,
             relay: it.relay.map(Into::into),
             transcode: it.transcode.map(Into::into),
         }

@@ -158,6 +158,10 @@ pub(crate) struct Settings {
     fallback_after_ms: Option<u32>,
     /// How long its sound may be silent.
     silence_after_ms: Option<u32>,
+    /// Whether its HLS is transcoded to AAC.
+    hls_aac: bool,
+    /// Other mounts of the same programme.
+    variants: Vec<String>,
     /// Where it is fetched from.
     relay: Option<Relay>,
     /// What it is made of.

@@ -202,8 +202,10 @@ fn settings(username: &str, settings: &MountSettings) -> Vec<(&'static str, Stri
         ("source-timeout", &time(settings.source_timeout_ms)),
         ("chain", &settings.chain.map(|chain| chain.to_string())),
         ("sid", &settings.sid.map(|sid| sid.to_string())),
+        ("hls-aac", &settings.hls_aac.map(|is_set| is_set.to_string())),
     ];
     rows.extend(texts.into_iter().filter_map(|(name, text)| text.clone().map(|text| (name, text))));
+    rows.extend(said("variants", &settings.variants.join(", ")));
     rows.extend(said("fallback", &settings.fallback.join(", ")));
     rows.extend(time(settings.fallback_after_ms).map(|time| ("fallback-after", time)));
     rows.extend(time(settings.silence_after_ms).map(|time| ("silence-after", time)));

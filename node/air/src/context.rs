@@ -10,7 +10,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, v
 use autoradio_process::{lasting::Lasting, open_files::Places};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
+use crate::{HlsListeners, HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
 
 /// Whether and how to run a program that is not ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,6 +68,8 @@ pub struct Context {
     pub peers: Peers,
     /// The mount logs of this node.
     pub on_air: OnAir,
+    /// Who listens to them by HLS.
+    pub hls: HlsListeners,
     /// Its listeners and sources, on their way to the next process.
     pub handover: Arc<Handover>,
     /// The transcoders that this node runs.

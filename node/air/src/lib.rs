@@ -1,7 +1,7 @@
 //! The sound: from sources to the mount logs, from node to node, and to listeners.
 //!
 //! From the bottom: `onair` (the mount logs of this node), `fabric` (logs of other nodes, copied), `origin` (who feeds a log, under
-//! a claim), `front` (sources and listeners over HTTP), `fallback` (what is heard without a source), `relay` (mounts that are
+//! a claim), `hls` (segments, and who fetches them), `front` (sources and listeners over HTTP), `fallback` (what is heard without a source), `relay` (mounts that are
 //! fetched from another station), `child` (programs that the node runs), `transcode` (mounts that liquidsoap makes of others), `icecast`
 //! (the local Icecast) and `tap` (a mount log as it is fed it).
 
@@ -12,6 +12,8 @@ mod fabric;
 mod fallback;
 mod front;
 pub mod handover;
+mod hls;
+mod hls_listeners;
 mod hooks;
 mod https_ports;
 mod icecast;
@@ -31,6 +33,7 @@ mod transcoders;
 
 pub use context::{Config, Context, ProgramMode};
 pub use fabric::Fabric;
+pub use hls_listeners::HlsListeners;
 pub use https_ports::HttpsPorts;
 pub use icecast::{IcecastError, icecast_version};
 pub use icecast_state::{SharedState, State};

@@ -110,3 +110,20 @@ impl Metrics {
         ]
     }
 }
+
+/// Counts a listener for as long as it lives.
+pub(crate) struct Counted(Gauge);
+
+impl Counted {
+    pub(crate) fn new(metrics: &Metrics) -> Self {
+        metrics.listeners_total.inc();
+        metrics.listeners.inc();
+        Self(metrics.listeners.clone())
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}

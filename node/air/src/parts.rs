@@ -10,7 +10,7 @@ use crate::{
     fabric::{self, Fabric},
     fallback, front,
     handover::Saved,
-    hooks,
+    hls, hooks,
     icecast::{self, Icecast, IcecastError},
     origin::Claims,
     relay, report, show_keeper,
@@ -32,6 +32,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
     ctx.lasting.keep("the announcer of events", ctx.clone(), |ctx, stop| Box::pin(report::announce(ctx, stop)));
     ctx.lasting.keep("the keeper of shows", ctx.clone(), |ctx, stop| Box::pin(show_keeper::keep(ctx, stop)));
+    hls::start(ctx);
     fabric::start(ctx);
     fallback::start(claims.clone());
     relay::start(claims.clone());

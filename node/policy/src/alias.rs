@@ -4,6 +4,7 @@ use autoradio_machine::{Catalog, Mount, MountName};
 
 use crate::{
     head::RequestHead,
+    hls,
     route::{Route, route},
 };
 
@@ -15,15 +16,19 @@ pub const SHOUTCAST_PAGES: [&str; 3] = ["/stats", "/7.html", "/currentsong"];
 pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let direct = route(head);
     let is_there = match &direct {
-        Route::Listen { mount, .. } | Route::Playlist { mount, .. } | Route::Source { mount, .. } => {
-            catalog.mounts.contains_key(mount)
-        }
+        Route::Listen { mount, .. }
+        | Route::Playlist { mount, .. }
+        | Route::Source { mount, .. }
+        | Route::Numbered(mount) => catalog.mounts.contains_key(mount),
         _ => false,
     };
     if is_there {
         return direct;
     }
     let is_read = matches!(head.method.as_str(), "GET" | "HEAD");
+    if let Some((mount, resource)) = hls::resource(&head.path).filter(|_| is_read) {
+        return Route::Hls(mount, resource);
+    }
     let stem = head.path.split(';').next().unwrap_or_default();
     let segments: Vec<&str> = stem.split('/').filter(|segment| !segment.is_empty()).collect();
     let path = format!("/{}", segments.join("/"));

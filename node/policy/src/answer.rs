@@ -217,6 +217,18 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
     whole(200, "OK", date, "", content_type, body, with_body)
 }
 
+/// The head of an answer whose connection ends with it; without a length, one that goes on.
+#[must_use]
+pub fn head_of_file(date: &str, content_type: &str, length_bytes: Option<usize>) -> Vec<u8> {
+    let length = length_bytes.map(|bytes| format!("Content-Length: {bytes}\r\n")).unwrap_or_default();
+    // ffmpeg knows `close` in small letters only. nginx would keep a stream back until its buffer is full.
+    format!(
+        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: close\r\nDate: {date}\r\nContent-Type: {content_type}\r\n{length}\
+         Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n{NOT_CACHED}\r\n"
+    )
+    .into_bytes()
+}
+
 fn whole(status: u16, phrase: &str, date: &str, extra: &str, mime: &str, body: &str, with_body: bool) -> Vec<u8> {
     let mut out =
         format!("HTTP/1.0 {status} {phrase}\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\n", clean(date));

@@ -20,6 +20,7 @@ pub mod followers;
 pub mod forwarded;
 pub mod head;
 pub mod health;
+pub mod hls;
 pub mod host;
 pub mod https;
 pub mod icecast_xml;

@@ -2,7 +2,10 @@
 
 use autoradio_machine::MountName;
 
-use crate::head::{RequestHead, bounded_text};
+use crate::{
+    head::{RequestHead, bounded_text},
+    hls,
+};
 
 /// The longest mount name, in bytes (as the store's validation has it).
 const MAX_MOUNT_BYTES: usize = 255;
@@ -11,8 +14,10 @@ pub const MAX_TITLE_BYTES: usize = 1024;
 /// Where mounts are served without ever a redirect.
 pub const STREAM_PREFIX: &str = "/_stream";
 /// Paths that the front answers itself, whole.
-const OWN_PATHS: [&str; 10] = [
+const OWN_PATHS: [&str; 12] = [
     "/",
+    "/player.js",
+    "/player.html",
     "/admin.cgi",
     "/status.json",
     "/status-json.xsl",
@@ -74,6 +79,10 @@ pub enum Route {
         /// Whether only the head is wanted.
         head_only: bool,
     },
+    /// A page's player wants the numbered stream (`GET` with `after=`).
+    Numbered(MountName),
+    /// A playlist or a segment of HLS.
+    Hls(MountName, hls::Resource),
     /// A new title (`mode=updinfo`).
     Metadata {
         /// The mount.
@@ -148,6 +157,7 @@ fn get(head: &RequestHead, head_only: bool) -> Route {
     let (stem, kind) = split_playlist(path);
     match (mount_name(stem), kind) {
         (Ok(mount), Some(kind)) => Route::Playlist { mount, kind, head_only },
+        (Ok(mount), None) if !head_only && head.parameter("after").is_some() => Route::Numbered(mount),
         (Ok(mount), None) => Route::Listen { mount, head_only, passthrough },
         (Err(_), _) => bad(404, "the file you requested could not be found"),
     }

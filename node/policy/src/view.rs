@@ -107,6 +107,8 @@ pub struct Load {
     pub mount_problems: Vec<String>,
     /// Whether its Icecast takes sources: proxying is off there.
     pub icecast_takes_sources: bool,
+    /// Whether it counts listeners of HLS; an earlier version does not.
+    pub counts_hls: bool,
     /// Why it lately refused what sources of these mounts sent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<MountName, String>,

@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_policy::{ClusterView, alias, fallback, logs::Logs, relay, transcode};
+use autoradio_policy::{ClusterView, alias, fallback, hls, logs::Logs, relay, transcode};
 use autoradio_proto::admin::{
     CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
     DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
@@ -124,6 +124,7 @@ impl Admin for AdminService {
         relay::check_relay(&view_now(&context).catalog, &mount).map_err(Status::invalid_argument)?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
+        hls::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         let (password, password_hash) = password::make()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
@@ -148,6 +149,9 @@ impl Admin for AdminService {
             }
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
+            if settings.hls_aac.is_some() || !settings.variants.is_empty() {
+                hls::check(&context.raft.catalog(), &name, mount)?;
+            }
             if settings.relay.is_some() {
                 relay::check_relay(&view_now(&context).catalog, mount)?;
             }

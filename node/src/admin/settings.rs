@@ -32,6 +32,7 @@ pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), St
         check_text(name, text.as_deref().unwrap_or_default())?;
     }
     let fallback = settings.fallback.iter().map(|text| text.parse()).collect::<Result<Vec<Fallback>, _>>()?;
+    let variants = settings.variants.iter().map(|text| MountName::parse(text)).collect::<Result<Vec<_>, _>>()?;
     let charset = settings.charset.as_deref().map(autoradio_policy::charset::canonical).transpose()?;
     let relay = settings.relay.map(relay);
     let transcode = settings.transcode.map(transcode).transpose()?;
@@ -39,13 +40,15 @@ pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), St
         fallback: if fallback.is_empty() { mount.fallback.clone() } else { fallback },
         fallback_after_ms: settings.fallback_after_ms.or(mount.fallback_after_ms),
         silence_after_ms: settings.silence_after_ms.or(mount.silence_after_ms),
+        variants: if variants.is_empty() { mount.variants.clone() } else { variants },
         relay: relay.or(mount.relay.clone()),
         transcode: transcode.or(mount.transcode.clone()),
         ..Mount::default()
     };
     changed.check_programme()?;
     mount.silence_after_ms = changed.silence_after_ms;
-    let Mount { fallback, fallback_after_ms, relay, transcode, .. } = changed;
+    let Mount { fallback, fallback_after_ms, relay, transcode, variants, .. } = changed;
+    (mount.variants, mount.hls_aac) = (variants, settings.hls_aac.unwrap_or(mount.hls_aac));
     (mount.fallback, mount.fallback_after_ms) = (fallback, fallback_after_ms);
     (mount.relay, mount.transcode) = (relay, transcode);
     mount.burst_ms = settings.burst_ms.or(mount.burst_ms);
@@ -73,6 +76,8 @@ pub(super) fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
         "source_timeout" | "source-timeout" => mount.source_timeout_ms = None,
         "chain" => mount.chain = None,
         "sid" => mount.sid = None,
+        "hls_aac" | "hls-aac" => mount.hls_aac = false,
+        "variants" => mount.variants.clear(),
         "public" => mount.public = false,
         "title" => mount.title = None,
         "description" => mount.description = None,
@@ -85,7 +90,8 @@ pub(super) fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
         other => {
             return Err(format!(
                 "there is no setting {other:?}; there are burst, hold, max_listeners, public, title, description, \
-                 genre, url, charset, source_timeout, chain, sid, fallback, fallback_after, silence_after and relay"
+                 genre, url, charset, source_timeout, chain, sid, hls_aac, variants, fallback, \
+                 fallback_after, silence_after and relay"
             ));
         }
     }
@@ -125,6 +131,8 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
         source_timeout_ms: mount.source_timeout_ms,
         chain: mount.chain,
         sid: mount.sid,
+        hls_aac: mount.hls_aac.then_some(true),
+        variants: mount.variants.iter().map(ToString::to_string).collect(),
         public: Some(mount.public),
         title: mount.title.clone(),
         description: mount.description.clone(),

@@ -38,6 +38,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         unreached: ctx.peers.doors().unreached(),
         mount_problems: air.problems.all(),
         icecast_takes_sources: !ctx.config.icecast_proxy,
+        counts_hls: true,
         refused: ctx.air.on_air.shows().refused(),
         transcoder: ctx.air.transcoders.load(),
         mounts,

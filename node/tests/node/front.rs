@@ -15,6 +15,7 @@ use crate::support::{Cluster, LIMIT, eventually};
 
 mod crowd;
 mod encoders;
+mod hls;
 mod https;
 mod lifecycle;
 mod panels;

@@ -24,6 +24,7 @@ const FALLBACK_AFTER_MS: std::ops::RangeInclusive<u32> = 500..=60_000;
 /// Less than a second is a breath.
 const SILENCE_AFTER_MS: std::ops::RangeInclusive<u32> = 1_000..=3_600_000;
 const FALLBACKS_MAX: usize = 8;
+const VARIANTS_MAX: usize = 8;
 /// What a station has, and what one value of the store can hold.
 const DJS_MAX: usize = 200;
 
@@ -78,6 +79,12 @@ pub struct Mount {
     /// Its stream id in SHOUTcast's addresses; 1 is meant where they name none.
     #[serde(default)]
     pub sid: Option<u32>,
+    /// Whether its HLS is in AAC, from a transcoding mount that the cluster makes for it.
+    #[serde(default)]
+    pub hls_aac: bool,
+    /// Other mounts of the same programme, among which players of HLS may choose.
+    #[serde(default)]
+    pub variants: Vec<MountName>,
     /// Whether directories may list it.
     #[serde(default)]
     pub public: bool,
@@ -245,6 +252,9 @@ impl Mount {
         }
         if self.fallback.len() > FALLBACKS_MAX {
             return Err(format!("there may be at most {FALLBACKS_MAX} fallbacks"));
+        }
+        if self.variants.len() > VARIANTS_MAX {
+            return Err(format!("there may be at most {VARIANTS_MAX} variants"));
         }
         if self.djs.len() > DJS_MAX {
             return Err(format!("there may be at most {DJS_MAX} djs"));

@@ -28,7 +28,7 @@ use tonic::{Status, Streaming};
 
 use super::{
     tail::{end_of, furthest},
-    wire::{from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
+    wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
 
@@ -249,7 +249,8 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     live.prepare(batch.header.and_then(from_wire), batch.title).map_err(unusable)?;
     live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
     let mut lost = 0;
-    let appended = live.append(frames, Some(&mut lost));
+    let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
+    let appended = live.append_marked(frames, &marks, Some(&mut lost));
     if lost > 0 {
         tracing::warn!(mount = %live.name(), lost, "frames that no node keeps any more were passed over");
         ctx.metrics.frames_lost_total.inc_by(lost);

@@ -7,14 +7,14 @@ use autoradio_machine::MountName;
 use autoradio_media::{Frame, LogError, MountLog, Position};
 use autoradio_proto::peer::{
     FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
-    SubscribeRequest,
+    SubscribeRequest, listeners_request::Action,
 };
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
-use super::wire::{position_from_wire, position_to_wire, progress_to_wire, sound_bytes, to_wire};
-use crate::{context::Context, onair::LiveMount};
+use super::wire::{mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, to_wire};
+use crate::{context::Context, hls, onair::LiveMount};
 
 /// Frames sent at once; a subscriber that resumes far back gets several of these.
 const BATCH_BYTES: usize = 64 * 1024;
@@ -85,7 +85,16 @@ impl FabricService for Fabric {
     async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
         let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
         let action = request.action.ok_or_else(|| Status::unimplemented("this version does not know that action"))?;
-        self.ctx.on_air.audience().answer(&mount, action).map_err(Status::invalid_argument)
+        let connected = |action| self.ctx.on_air.audience().answer(&mount, action).map_err(Status::invalid_argument);
+        let (mut reply, by_hls) = (connected(action.clone())?, &self.ctx.hls);
+        match action {
+            Action::ListAfter(after) => by_hls.add_to_page(&mount, after, &mut reply),
+            Action::Kill(id) => reply.affected += u32::from(by_hls.kick(&mount, id)),
+            Action::Fetched(fetched) => hls::count(&self.ctx, &mount, fetched.fetches),
+            Action::Counts(household) => reply.affected = by_hls.counts(&mount, household).into(),
+            Action::MoveTo(_) => {}
+        }
+        Ok(reply)
     }
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
@@ -152,9 +161,11 @@ fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
                 title: (first && batches.is_empty()).then(|| log.title()).flatten(),
                 frames: Vec::new(),
                 progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
+                marks: Vec::new(),
             });
         }
         let batch = batches.last_mut().expect("one was pushed for the first frame");
+        batch.marks.extend(log.marks().filter(|mark| mark.frame == frame.position).cloned().map(mark_to_wire));
         batch.frames.push(to_wire(frame));
     }
     batches

@@ -1,6 +1,6 @@
 //! Frames and positions as the peer service carries them.
 
-use autoradio_media::{Frame, FrameKind, Position, Progress};
+use autoradio_media::{Frame, FrameKind, Position, Progress, hls::SegmentMark};
 use autoradio_proto::peer;
 
 /// A frame for the wire.
@@ -54,4 +54,14 @@ pub(super) fn position_to_wire(position: Position) -> peer::Position {
 
 pub(super) fn position_from_wire(position: peer::Position) -> Position {
     Position { epoch: position.epoch, seq: position.seq }
+}
+
+pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
+    let SegmentMark { number, frame, packet, start_flicks, discontinuity, title } = mark;
+    peer::SegmentMark { number, frame: Some(position_to_wire(frame)), packet, start_flicks, discontinuity, title }
+}
+
+pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
+    let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title } = mark;
+    Some(SegmentMark { number, frame: position_from_wire(frame?), packet, start_flicks, discontinuity, title })
 }

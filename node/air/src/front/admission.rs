@@ -38,13 +38,18 @@ pub(super) fn admission(
         (Some(url), _) => Admission::Elsewhere(url),
         // Drained, and nobody else is there: better here than nowhere.
         (None, Ok(place)) => Admission::In(Some(place)),
-        (None, Err(NoPlace::Full)) => {
-            Admission::Refused(Refuse::Busy("this node has as many listeners as it may have".into()))
-        }
-        (None, Err(NoPlace::TooMany)) => Admission::Refused(Refuse::Busy(
-            "many listen here from this address, and the last places are for others; try again later".into(),
-        )),
+        (None, Err(no_place)) => Admission::Refused(refusal_for(no_place)),
     }
+}
+
+/// What a listener is told who gets no place here.
+pub(super) fn refusal_for(no_place: NoPlace) -> Refuse {
+    Refuse::Busy(match no_place {
+        NoPlace::Full => "this node has as many listeners as it may have".into(),
+        NoPlace::TooMany => {
+            "many listen here from this address, and the last places are for others; try again later".into()
+        }
+    })
 }
 
 /// Refuses where the mount has as many listeners as it may have, at all fronts and Icecasts.

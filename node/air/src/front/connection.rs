@@ -27,7 +27,7 @@ use tokio::{
 use super::{
     FrontError,
     auth::{Auth, Sender},
-    date, icecast_login, listener, metadata, pages, playlist,
+    date, hls, icecast_login, listener, metadata, numbered, pages, playlist,
     redirect::{self, Redirects},
     source,
     transport::Transport,
@@ -323,6 +323,8 @@ fn dispatch(
         Route::Playlist { mount, kind, head_only } => {
             Box::pin(async move { playlist::serve(&front, request, &mount, kind, !head_only).await })
         }
+        Route::Numbered(mount) => Box::pin(numbered::serve(front, request, mount)),
+        Route::Hls(mount, resource) => Box::pin(hls::serve(front, request, mount, resource)),
         Route::Metadata { mount, title, password } => {
             Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
         }

@@ -8,7 +8,6 @@ use autoradio_policy::answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_h
 use autoradio_policy::head::RequestHead;
 use autoradio_process::connection_limits::Share;
 use bytes::{Bytes, BytesMut};
-use prometheus_client::metrics::gauge::Gauge;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -27,12 +26,12 @@ use super::{
 use crate::{
     context::Context,
     handover::Role,
-    metrics::Metrics,
+    metrics::Counted,
     onair::{Chunk, Joined, Listening, LiveMount, Order, Session, Way},
     report::Visit,
 };
 
-mod hold;
+pub(super) mod hold;
 mod rejoin;
 
 use hold::{RETURN_LIMIT, has_silent_source, hold_of, is_heard, may_be_old};
@@ -254,23 +253,6 @@ fn head_of(ctx: &Context, request: &Request, mount: &Mount, name: &MountName, co
         listener_head(&ListenerAnswer { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
     let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
     Head { bytes, icy: icy_metadata.then(|| Box::new(IcyInserter::new(metaint))) }
-}
-
-/// Counts a listener for as long as it lives.
-struct Counted(Gauge);
-
-impl Counted {
-    fn new(metrics: &Metrics) -> Self {
-        metrics.listeners_total.inc();
-        metrics.listeners.inc();
-        Self(metrics.listeners.clone())
-    }
-}
-
-impl Drop for Counted {
-    fn drop(&mut self) {
-        self.0.dec();
-    }
 }
 
 /// Where a listener is in its stream, to the byte: what the next process needs to go on with it.

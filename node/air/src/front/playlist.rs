@@ -8,6 +8,7 @@ use autoradio_policy::{
     ClusterView,
     answer::{Refuse, document},
     balance::{best_nodes, listen_url, url_path},
+    forwarded::Client,
     route::{PlaylistKind, STREAM_PREFIX},
 };
 
@@ -30,11 +31,7 @@ pub(super) async fn serve(
     with_body: bool,
 ) -> Result<(), FrontError> {
     let Some(settings) = front.mount(mount).await else { return request.refuse(&Refuse::UnknownMount).await };
-    let mut urls = urls(front.context(), mount, request.client.is_secure);
-    // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
-    if let Some(base) = request.client.base_url().filter(|_| request.client.is_proxied || urls.is_empty()) {
-        urls = vec![base + &url_path(mount)];
-    }
+    let urls = urls_for(front.context(), &request.client, mount);
     let title = settings.title.as_deref().unwrap_or(mount.as_str());
     let (mime, body) = match kind {
         PlaylistKind::M3u => ("audio/x-mpegurl", m3u(title, &urls)),
@@ -45,9 +42,13 @@ pub(super) async fn serve(
 }
 
 /// Where the mount is best heard, in order.
-fn urls(ctx: &Context, mount: &MountName, is_secure: bool) -> Vec<String> {
+pub(super) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let view = ctx.view.now();
-    best_members(&view, mount).filter_map(|member| url_at(&view, member, mount, is_secure)).collect()
+    let urls: Vec<_> =
+        best_members(&view, mount).filter_map(|member| url_at(&view, member, mount, client.is_secure)).collect();
+    // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
+    let base = client.base_url().filter(|_| client.is_proxied || urls.is_empty());
+    base.map_or(urls, |base| vec![base + &url_path(mount)])
 }
 
 /// Who came by HTTPS is never sent to HTTP: browsers would refuse it.

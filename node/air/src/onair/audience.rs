@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use tracing_mutex::stdsync::Mutex;
 
 /// Listeners in one answer: under a megabyte, and nobody waits long for the list meanwhile.
-const PAGE: usize = 1_000;
+pub(crate) const PAGE: usize = 1_000;
 /// What is kept of a `User-Agent`; those of browsers are some 130 long.
-const AGENT_CHARS_MAX: usize = 200;
+pub(crate) const AGENT_CHARS_MAX: usize = 200;
 /// Ids are random, so that nodes need not agree on them, and no larger than JavaScript's whole numbers.
 const ID_BITS: u32 = 52;
 const UNPOISONED: &str = "nothing panics while it holds the list";
@@ -94,6 +94,7 @@ impl Audience {
                     self.0.lock().expect(UNPOISONED).range(range).take(PAGE).map(|(_, it)| it.session.info()).collect();
                 return Ok(ListenersReply { more: listeners.len() == PAGE, listeners, affected: 0 });
             }
+            Action::Fetched(_) | Action::Counts(_) => return Ok(ListenersReply::default()),
             Action::Kill(id) => (id, id, Order::Disconnect),
             Action::MoveTo(other) => (0, u64::MAX, Order::MoveTo(MountName::parse(&other)?)),
         };

@@ -10,7 +10,9 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
-use autoradio_media::{EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title};
+use autoradio_media::{
+    EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title, hls::SegmentMark,
+};
 use autoradio_policy::MountLoad;
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
@@ -221,7 +223,17 @@ impl LiveMount {
     ///
     /// # Errors
     /// The epoch is stale, or a frame is missing before one of these.
-    pub fn append(&self, frames: Vec<Frame>, mut over_gaps: Option<&mut u64>) -> Result<(), LogError> {
+    pub fn append(&self, frames: Vec<Frame>, over_gaps: Option<&mut u64>) -> Result<(), LogError> {
+        self.append_marked(frames, &[], over_gaps)
+    }
+
+    /// The same with the marks of HLS's segments among them: no frame is seen without its marks, and no mark without its frame.
+    pub(crate) fn append_marked(
+        &self,
+        frames: Vec<Frame>,
+        marks: &[SegmentMark],
+        mut over_gaps: Option<&mut u64>,
+    ) -> Result<(), LogError> {
         let (mut result, mut appended) = (Ok(()), 0);
         let is_past = self.silent_for().is_some_and(|silent| silent >= PAST_AFTER);
         {
@@ -230,6 +242,7 @@ impl LiveMount {
                 log.join_from(first.position.epoch);
             }
             for frame in frames {
+                let position = frame.position;
                 result = match (log.append(frame.clone()), &mut over_gaps) {
                     (Err(LogError::Duplicate { .. }), _) => continue,
                     (Err(LogError::Gap { .. }), Some(lost)) => log.append_after_gap(frame).map(|n| **lost += n),
@@ -238,6 +251,7 @@ impl LiveMount {
                 if result.is_err() {
                     break;
                 }
+                marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
                 appended += 1;
             }
         }

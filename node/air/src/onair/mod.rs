@@ -4,16 +4,18 @@ mod audience;
 mod awake;
 mod chunks;
 mod elsewhere;
+mod hls_window;
 mod live;
 #[cfg(test)]
 mod ogg_tests;
 mod registry;
 mod shows;
 
-pub(crate) use audience::{Audience, Order, Session};
+pub(crate) use audience::{AGENT_CHARS_MAX, Audience, Order, PAGE, Session};
 pub use awake::AwakeClock;
 pub use chunks::{Chunk, Joined, Missed};
 pub use elsewhere::Elsewhere;
+pub(crate) use hls_window::{Listed, Window};
 pub(crate) use live::Way;
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use registry::OnAir;

@@ -8,6 +8,7 @@ mod health;
 mod place;
 mod pump;
 mod silence_meter;
+mod timeline;
 mod writer;
 
 pub(crate) use body::Body;

@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Cut, Frame, Joint, Progress, Splicer};
+use autoradio_media::{Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
 use autoradio_policy::answer::Refuse;
 use autoradio_process::backoff::Backoff;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Claims, Held, claim};
+use super::{Claims, Held, claim, timeline};
 use crate::onair::{LiveMount, SourceHandle};
 
 /// How long a holder that lost its lease tries to claim the mount anew: after a pause of its process it has to find the cluster
@@ -45,6 +45,8 @@ pub(crate) struct Writer {
     held: Held,
     /// Once it is known what comes.
     splicer: Option<Splicer>,
+    /// From its first frame on.
+    segmenter: Option<Segmenter>,
     /// One that came before the first frame.
     first_title: Option<String>,
     joint_told: bool,
@@ -64,7 +66,18 @@ impl Writer {
         live.fence(held.epoch);
         handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
-        Self { claims, live, handle, origin, held, splicer: None, first_title: None, joint_told: false, count: None }
+        Self {
+            claims,
+            live,
+            handle,
+            origin,
+            held,
+            splicer: None,
+            segmenter: None,
+            first_title: None,
+            joint_told: false,
+            count: None,
+        }
     }
 
     pub(crate) fn epoch(&self) -> u64 {
@@ -94,6 +107,8 @@ impl Writer {
     pub(crate) fn go_on(&mut self, mut splicer: Splicer) {
         drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type));
         splicer.renew(self.held.epoch);
+        // It may have seen frames that the log refused.
+        self.segmenter = None;
         self.joint_told = splicer.joint().is_some();
         self.splicer = Some(splicer);
     }
@@ -191,7 +206,11 @@ impl Writer {
             self.live.mark_progress(frames.iter().enumerate().map(mark));
             self.count = Some(Count { sender, before: after, after });
         }
-        if let Err(error) = self.live.append(frames, None) {
+        let segmenter = self
+            .segmenter
+            .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));
+        let marks = segmenter.push(&frames);
+        if let Err(error) = self.live.append_marked(frames, &marks, None) {
             // A newer epoch came into the log: the catalog will say so in a moment, and the writer ends.
             tracing::debug!(mount = %self.live.name(), %error, "frames were not taken");
         }

@@ -40,12 +40,19 @@ impl Visit {
     pub(crate) fn begin(reporter: &Arc<Reporter>, from: IpAddr, head: &RequestHead) -> Self {
         let asked =
             |_| Box::new([request_line(head), field(without_query(head.header("referer").unwrap_or_default()))]);
+        let mut visit = Self::of_many_requests(reporter, from, head.user_agent());
+        visit.asked = reporter.access_log.get().map(asked);
+        visit
+    }
+
+    /// That of a listener of HLS, whose requests are in the access log each by itself.
+    pub(crate) fn of_many_requests(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
         Self {
             reporter: Some(reporter.clone()),
             from,
             began: SystemTime::now(),
-            asked: reporter.access_log.get().map(asked),
-            user_agent: head.user_agent().chars().take(FIELD_CHARS_MAX).collect(),
+            asked: None,
+            user_agent: user_agent.chars().take(FIELD_CHARS_MAX).collect(),
             status: None,
             sent_bytes: 0,
             listener: None,

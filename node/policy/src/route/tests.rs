@@ -29,6 +29,8 @@ fn decide(text: &str) -> String {
         Route::Poke => "poke".into(),
         Route::IcecastLogin => "icecast-login".into(),
         Route::Http => "http".into(),
+        Route::Numbered(mount) => format!("numbered {mount}"),
+        Route::Hls(mount, resource) => format!("hls {mount} {resource:?}"),
         Route::Bad { status, .. } => format!("bad {status}"),
     }
 }

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
-use autoradio_policy::{ClusterView, alias, fallback, relay, transcode};
+use autoradio_policy::{ClusterView, alias, fallback, hls, relay, transcode};
 use autoradio_proto::admin::{ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
 use tonic::Status;
 
@@ -91,11 +91,14 @@ fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<S
             });
         }
     }
-    for name in view.catalog.mounts.keys().filter(|name| request.prune && !named.contains(name)) {
+    // A sibling in AAC is in no file: it goes when its mount wants it no more.
+    for (name, _) in
+        view.catalog.mounts.iter().filter(|(name, it)| request.prune && !named.contains(name) && !hls::is_sibling(it))
+    {
         after.catalog.mounts.remove(name);
         steps.push(Step { name: name.clone(), mount: None, password: None, change: change(name, "delete", vec![]) });
     }
-    for (name, mount) in after.catalog.mounts.iter() {
+    for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !hls::is_sibling(mount)) {
         let Err(why) = check(&after, name, mount) else { continue };
         // What was wrong before, and is not touched, stops nothing.
         if view.catalog.mounts.get(name) != Some(mount) || check(view, name, mount).is_ok() {
@@ -117,7 +120,7 @@ fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result
 }
 
 fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
-    autoradio_policy::alias::check_sid(&view.catalog, name, mount)?;
+    hls::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
     alias::check_sid(&view.catalog, name, mount)?;
     relay::check_relay(&view.catalog, mount)?;

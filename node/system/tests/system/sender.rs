@@ -1,14 +1,9 @@
-//! ffmpeg through `radioctl send`, while origins die: listeners of the other nodes get every packet, once.
+//! ffmpeg through `radioctl send`, while origins die: listeners of the other nodes, and of HLS, get every packet, once.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
 use autoradio_media::{Detected, Detector, FrameKind, LogLimits, MountLog, Splicer};
-use autoradio_system::{Cluster, Encoding, Host, Job, Recording, packets, program, wait_until};
+use autoradio_system::{Cluster, Encoding, HlsListener, Host, Job, Recording, packets, program, wait_until};
 use serde_json::Value;
 
 /// For anything, on a machine that does much else.
@@ -55,18 +50,18 @@ fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
 }
 
 /// How many packets the recordings have, and how many of those that the encoder made between them are lost and doubled.
-fn count(made: &Path, recordings: &[PathBuf]) -> (usize, usize, usize) {
+fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, usize) {
     let made = packets(made);
     let index: BTreeMap<&str, usize> = made.iter().enumerate().map(|(i, p)| (p.hash.as_str(), i)).collect();
     assert_eq!(index.len(), made.len(), "every packet differs from every other");
     let (mut all, mut lost, mut doubled) = (0, 0, 0);
-    for recording in recordings {
+    for (listener, recording) in recordings.iter().enumerate() {
         let name = |hash: &str| *index.get(hash).expect("a packet that was made, whole");
-        let heard: Vec<_> = packets(recording).iter().map(|p| name(&p.hash)).collect();
-        assert!(!heard.is_empty(), "{}", recording.display());
+        let heard: Vec<_> = recording.iter().map(|hash| name(hash)).collect();
+        assert!(!heard.is_empty(), "listener {listener}");
         all += heard.len();
         for step in heard.windows(2).filter(|step| step[1] != step[0] + 1) {
-            println!("{}: {} after {}", recording.display(), step[1], step[0]);
+            println!("listener {listener}: {} after {}", step[1], step[0]);
             lost += step[1].saturating_sub(step[0] + 1);
             doubled += (step[0] + 1).saturating_sub(step[1]);
         }
@@ -88,6 +83,8 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     origin(&cluster, LOG);
     let mut listeners: BTreeMap<_, _> =
         (1..=3).map(|n| (n, listen(&cluster, &format!("0at{n}.mp3"), n, "/live"))).collect();
+    let by_hls = HlsListener::start(&cluster.testbed, "/live");
+    wait_until("HLS is heard", LIMIT, || by_hls.heard().pop());
     let (mut recordings, mut took) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
     for death in 1..=deaths {
         let (dead, fault) = (origin(&cluster, LOG), ["cut", "kill", "unplug"][death % 3]);
@@ -118,6 +115,10 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         took.sort_unstable();
         println!("{how} of {whose}: on air at another node after {took:?} ms");
     }
+    let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
+    // The very last may be cut short.
+    by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), LIMIT);
+    let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.heard()]).collect();
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
@@ -181,5 +182,36 @@ fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_o
         let (heard, _) = wait_until(&format!("the end of the {ending}"), LIMIT, whole);
         assert!(heard.strip_prefix(&headers[..]).is_some_and(|heard| sound.ends_with(heard)), "{ending}");
         assert!(heard.len() > sound.len() / 2, "{ending}: {} of {} bytes", heard.len(), sound.len());
+    }
+}
+
+/// The node has the sources, and is the first address of the name that the players have.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power() {
+    let cluster = Cluster::up(3);
+    let studio = cluster.testbed.folder("studio");
+    let mut streams = Vec::new();
+    for (encoding, ending) in formats().into_iter().filter(|(_, ending)| *ending != Encoding::Vorbis.ending()) {
+        let (mount, log, made) = (format!("/{ending}"), format!("{ending}.log"), studio.join(format!("made.{ending}")));
+        let line = format!("{NOISE} -t 50 -ac 2 {encoding} - >{0} && SEND {0}", made.display());
+        streams.push((send(&cluster, &mount, &log, &line), mount, log, made));
+    }
+    let listen = |(_, mount, log, _): &(Job, String, String, _)| {
+        origin(&cluster, log);
+        HlsListener::start(&cluster.testbed, mount)
+    };
+    let listeners: Vec<_> = streams.iter().map(listen).collect();
+    wait_until("all hear", LIMIT, || listeners.iter().all(|listener| !listener.heard().is_empty()).then_some(()));
+    // A request that is under way would wait for ffmpeg's own time limit, and it has none.
+    let is_quiet = || cluster.testbed.exec(Host::Client, &["ss", "-Htp", "dst", "10.77.0.1"]);
+    wait_until("none asks", LIMIT, || (!String::from_utf8_lossy(&is_quiet().stdout).contains("ffmpeg")).then_some(()));
+    cluster.testbed.script(&["unplug", "1"]);
+    let had: Vec<_> = listeners.iter().map(|listener| listener.heard().len()).collect();
+    for ((listener, (.., made)), had) in listeners.iter().zip(&streams).zip(had) {
+        // Beyond all that the dead node had.
+        let (heard, _) = wait_until("twice as much", LIMIT, || Some(listener.heard()).filter(|it| it.len() > 2 * had));
+        let (_, lost, doubled) = count(made, &[heard]);
+        assert_eq!((lost, doubled), (0, 0), "{}", made.display());
     }
 }

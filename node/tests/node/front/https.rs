@@ -9,7 +9,11 @@ use autoradio_policy::health::health;
 use autoradio_proto::admin::MountSettings;
 use bytes::Bytes;
 use hyper::Request;
-use rustls::{ClientConfig, RootCertStore, pki_types::CertificateDer};
+use rustls::{
+    ClientConfig, HandshakeKind, RootCertStore,
+    pki_types::CertificateDer,
+    version::{TLS12, TLS13},
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -184,5 +188,41 @@ async fn a_sender_comes_by_https() {
     has_frames(context).await;
     assert_eq!(heard(&mut listener(context, "/live", "").await.0, 8).await, Vec::from_iter(0..=8));
     studio.finish().await.unwrap();
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_of_http2_ends_with_its_answer_for_hls() {
+    let station = Station::start().await;
+    let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
+    let connection = tokio::spawn(connection);
+    let request = Request::get("https://radio.test/live.m3u8").body(()).unwrap();
+    assert_eq!(client.send_request(request, true).unwrap().0.await.unwrap().status(), 404);
+    // Though the client would ask for more.
+    timeout(LIMIT, connection).await.unwrap().unwrap().unwrap();
+    station.cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_of_tls_13_that_began_at_one_node_goes_on_at_another() {
+    let station = Station::start().await;
+    let other = Cluster::start_with(1, |_, config| {
+        (config.https.listen, config.https.files) = (vec![free_addr()], Some(station.files.clone()));
+    });
+    let other = other.await;
+    for (version, at_the_other) in [(&TLS13, HandshakeKind::Resumed), (&TLS12, HandshakeKind::Full)] {
+        let mut roots = RootCertStore::empty();
+        roots.add(station.trusted.clone()).unwrap();
+        let builder = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[version]).unwrap();
+        let connector = TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()));
+        for (node, kind) in [(station.context(), HandshakeKind::Full), (other.context(0), at_the_other)] {
+            let socket = eventually("it listens", async || TcpStream::connect(node.config.https.listen[0]).await.ok());
+            let mut stream = connector.connect("radio.test".try_into().unwrap(), socket.await).await.unwrap();
+            assert_eq!(stream.get_ref().1.handshake_kind(), Some(kind));
+            stream.write_all(b"GET /live.m3u8 HTTP/1.1\r\n\r\n").await.unwrap();
+            rest(stream).await;
+        }
+    }
+    other.shutdown().await;
     station.cluster.shutdown().await;
 }

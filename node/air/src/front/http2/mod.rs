@@ -5,7 +5,7 @@ mod stream;
 
 use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
 
-use autoradio_policy::{forwarded::Client, head::MAX_HEAD_BYTES};
+use autoradio_policy::{forwarded::Client, head::MAX_HEAD_BYTES, hls};
 use autoradio_process::connection_limits::{ConnectionLimits, Guest};
 pub(super) use stream::Stream;
 use tokio::{
@@ -63,6 +63,10 @@ pub(super) async fn serve(
                 Some(Err(error)) => break Err(std::io::Error::other(error).into()),
                 // Streams that the client has reset count for it no more, and here until their work has ended.
                 Some(Ok((request, respond))) if guest.work().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
+                    // A player that kept the connection would wait on it when this machine has died.
+                    if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
+                        connection.graceful_shutdown();
+                    }
                     requests.spawn(one(front.clone(), door.clone(), Stream::new(request, respond), client.clone(), guest.clone()));
                 }
                 Some(Ok((_, mut respond))) => respond.send_reset(h2::Reason::REFUSED_STREAM),

@@ -19,7 +19,7 @@ const HANGS_AFTER: Duration = Duration::from_secs(10);
 const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
 
 /// Whether there is something to be heard, or will be in a moment.
-pub(super) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
+pub(in crate::front) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let ctx = front.context();
     let there = || {
         (has_source(ctx, mount) && !hangs(ctx, mount, settings))
@@ -49,18 +49,18 @@ fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
 }
 
 /// Whether somebody holds the mount whose frames may not be in this node's log yet.
-pub(super) fn may_be_old(ctx: &Context, mount: &MountName) -> bool {
+pub(in crate::front) fn may_be_old(ctx: &Context, mount: &MountName) -> bool {
     let epochs = ctx.on_air.get(mount).and_then(|live| Some((live.source()?.epoch, live.newest()?.epoch)));
     has_source(ctx, mount) && epochs.is_none_or(|(source, logged)| source != logged)
 }
 
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
-pub(super) fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
+pub(in crate::front) fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }
 
 /// How long listeners of this mount are held now.
-pub(super) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
+pub(in crate::front) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
     // A mount that was made a moment ago may not be in the view yet.
     let view = ctx.view.now();
     let hold = view.hold(mount).unwrap_or(view.settings.hold);

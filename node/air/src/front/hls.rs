@@ -1,0 +1,192 @@
+//! `/PATH.m3u8` and `/PATH.hls/…`. No connection outlives its answer, so that a player finds another node with its next request.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::{Mount, MountName};
+use autoradio_media::{
+    Track,
+    hls::{SEGMENT_S, Segment, extension, playlist},
+};
+use autoradio_policy::{
+    answer::{Refuse, head_of_file},
+    hls::{Resource, folder_uri, household, sound_of, variant_uri},
+};
+use autoradio_proto::peer::Fetch;
+use bytes::Bytes;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    FrontError,
+    admission::{check_mount, refusal_for},
+    connection::{Front, Request},
+    date,
+    listener::hold::{hold_of, is_heard},
+};
+use crate::{
+    context::Context,
+    hls::is_counted,
+    onair::{AGENT_CHARS_MAX, Listed, Window},
+};
+
+/// Players begin three segments before the end; with fewer they have nothing in hand.
+const SEGMENTS_MIN: usize = 3;
+/// How long a request is held for what is on its way: a new mount's first three segments, and less than hls.js waits for a playlist.
+const HOLD_LIMIT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// A MIME type and a body.
+type File = (&'static str, Bytes);
+
+/// Answers one request.
+pub(super) async fn serve(
+    front: Front,
+    request: Request,
+    mount: MountName,
+    resource: Resource,
+) -> Result<(), FrontError> {
+    let (ctx, head, ip) = (front.context(), &request.head, request.from.ip());
+    let user_agent: String = head.user_agent().chars().take(AGENT_CHARS_MAX).collect();
+    let household = household(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
+    let found = async {
+        let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
+        admit(&front, &request, (&mount, &settings), household).await?;
+        file(ctx, (&mount, &settings), resource).await
+    };
+    let (content_type, mut body) = match found.await {
+        Ok(file) => file,
+        Err(refuse) => return request.refuse(&refuse).await,
+    };
+    let answer = head_of_file(&date::now(), content_type, Some(body.len()));
+    if head.method == "HEAD" {
+        body.clear();
+    } else if let Resource::Segment(segment) = resource {
+        ctx.metrics.sent_bytes_total.inc_by(body.len() as u64);
+        ctx.hls.fetched(&mount, Fetch { household, segment, ip: ip.to_canonical().to_string(), user_agent });
+    }
+    let _at_work = request.guest.work();
+    request.answer(&[&answer[..], &body].concat()).await
+}
+
+/// Who listens already, here or at another node, is refused only where he was kicked or the mount has ended.
+async fn admit(
+    front: &Front,
+    request: &Request,
+    (mount, settings): (&MountName, &Mount),
+    household: u64,
+) -> Result<(), Refuse> {
+    let ctx = front.context();
+    if ctx.hls.is_kicked(mount, household) {
+        return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()));
+    }
+    if !is_heard(front, mount, settings, hold_of(ctx, mount)).await {
+        return Err(Refuse::SilentMount);
+    }
+    if ctx.hls.returns(mount, household) {
+        return Ok(());
+    }
+    if let Err(full) = check_mount(ctx, settings, mount)
+        && !is_counted(ctx, mount, household).await
+    {
+        return Err(full);
+    }
+    ctx.hls.admit(mount, household, front.listeners().take(request.from.ip()).map_err(refusal_for)?);
+    Ok(())
+}
+
+async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: Resource) -> Result<File, Refuse> {
+    let window = |mount| {
+        let catalog = ctx.raft.catalog();
+        ctx.hls.window(&ctx.on_air, &catalog, &sound_of(&catalog, mount))
+    };
+    let until = Instant::now() + HOLD_LIMIT;
+    match resource {
+        Resource::Playlist => {
+            let listed = listed(ctx, || window(mount), until).await?;
+            Ok((playlist::CONTENT_TYPE, playlist::media(&folder_uri(mount), &listed).into()))
+        }
+        Resource::Variants => {
+            let (catalog, mut variants) = (ctx.raft.catalog(), Vec::new());
+            let on_air = settings.variants.iter().filter(|variant| catalog.origins.contains_key(*variant));
+            for variant in std::iter::once(mount).chain(on_air) {
+                match listed(ctx, || window(variant), until).await {
+                    Ok(listed) => variants.push((variant_uri(mount, variant), listed.to_vec())),
+                    Err(refuse) if variant == mount => return Err(refuse),
+                    Err(_) => {}
+                }
+            }
+            Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
+        }
+        Resource::Segment(number) => {
+            let is_near = |newest: u64| (newest.saturating_sub(1)..newest + SEGMENTS_MIN as u64).contains(&number);
+            let segment = held(ctx, &window(mount), until, |it| it.mark.number == number, is_near).await?;
+            Ok((segment.content_type(), segment.data))
+        }
+        Resource::Init(name) => {
+            let has_it = |segment: &Segment| segment.init.as_ref().is_some_and(|(its, _)| *its == name);
+            let segment = held(ctx, &window(mount), until, has_it, |_| true).await?;
+            Ok((segment.content_type(), segment.init.unwrap_or_default().1))
+        }
+    }
+}
+
+/// What a playlist has, once that is enough to begin with.
+async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant) -> Result<Listed, Refuse> {
+    loop {
+        // Anew each time: a sibling in AAC may have been made meanwhile.
+        let window = window();
+        let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
+        if listed.len() >= SEGMENTS_MIN && is_current(ctx, &window) {
+            return Ok(listed);
+        }
+        if live.live() && live.with_log(Track::of).and_then(|track| extension(track.codec)).is_none() {
+            let mount = live.name();
+            let why = format!(
+                "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {mount} --hls-aac transcodes it"
+            );
+            return Err(Refuse::Other(404, why));
+        }
+        if Instant::now() >= until {
+            return if listed.is_empty() { Err(not_yet()) } else { Ok(listed) };
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// A segment, waited for where it may be on its way: ffmpeg and mpv skip one that is answered 404. It is, while the log is being
+/// copied, and where it `is_near` the number of the one that is open.
+async fn held(
+    ctx: &Context,
+    window: &Window,
+    until: Instant,
+    is_wanted: impl Fn(&Segment) -> bool,
+    is_near: impl Fn(u64) -> bool,
+) -> Result<Segment, Refuse> {
+    let mut may_come = true;
+    while Instant::now() < until {
+        if let Some(segment) = window.find(&ctx.view.now(), &is_wanted) {
+            return Ok(segment);
+        }
+        if !may_come {
+            return Err(Refuse::Other(
+                404,
+                "there is no such segment, or no more; the playlist names those that there are".into(),
+            ));
+        }
+        let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
+        may_come = !is_current(ctx, window) || open.is_none_or(&is_near);
+        sleep(LOOK_EVERY).await;
+    }
+    Err(not_yet())
+}
+
+/// Whether this node's log has come as far as the others', give or take what is on its way. One that was not copied for a while has not.
+fn is_current(ctx: &Context, window: &Window) -> bool {
+    let (live, view) = (window.live(), ctx.view.now());
+    let mut elsewhere = view.loads.values().filter_map(|heard| heard.load.mounts.get(live.name()));
+    let newest = live.newest().map(|newest| (newest.epoch, newest.seq));
+    !live.catching_up() && (live.live() || elsewhere.all(|log| Some((log.epoch, log.seq)) <= newest))
+}
+
+fn not_yet() -> Refuse {
+    Refuse::Busy("no segment has come for a while: the mount's source, or its transcoder, sends nothing".into())
+}

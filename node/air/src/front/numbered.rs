@@ -1,0 +1,184 @@
+//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the page's player reads (`docs/player.md`).
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::MountName;
+use autoradio_media::{
+    FLICKS_PER_S, Position, Title, Track,
+    pieces::{Piece, PieceReader},
+};
+use autoradio_policy::answer::{Refuse, head_of_file};
+use serde::Serialize;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    time::{Instant, sleep, timeout},
+};
+
+use super::{
+    FrontError,
+    admission::{check_mount, refusal_for},
+    connection::{Front, Request},
+    date,
+    listener::hold::{has_silent_source, hold_of, is_heard, may_be_old},
+    playlist,
+};
+use crate::{
+    context::Context,
+    metrics::Counted,
+    onair::{LiveMount, Order, Session},
+};
+
+const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
+/// What a player has in hand: enough for its node's death, and then for the encoder's way to another.
+const BURST_US: u64 = 10_000_000;
+/// As other listeners are written to.
+const WRITE_EVERY: Duration = Duration::from_secs(1);
+/// How often is looked for the first frame, and how long a log that is being copied is given to come up to now.
+const JOIN_EVERY: Duration = Duration::from_millis(50);
+const CURRENT_LIMIT: Duration = Duration::from_secs(1);
+/// A page reads all that comes; one that does not has gone, and can ask for the rest.
+const WRITE_LIMIT: Duration = Duration::from_secs(30);
+
+/// The line before each piece.
+#[derive(Serialize)]
+struct Head<'a> {
+    after: String,
+    bytes: usize,
+    start_s: f64,
+    duration_s: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content_type: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    url: Option<&'a str>,
+}
+
+/// Serves a listener until it ends. In an upgrade it is let go: it goes on at the next frame anyway.
+pub(super) async fn serve(front: Front, mut request: Request, mount: MountName) -> Result<(), FrontError> {
+    let ctx = front.context();
+    let Some(settings) = front.mount(&mount).await else { return request.refuse(&Refuse::UnknownMount).await };
+    let after = match request.head.parameter("after").unwrap_or_default() {
+        "" | "now" => None,
+        text => match position(text) {
+            Some(after) => Some(after),
+            None => return request.refuse(&Refuse::Other(400, "after= is EPOCH.SEQUENCE, or now".into())).await,
+        },
+    };
+    // No redirect: the player knows the other nodes.
+    let place = || front.listeners().take(request.from.ip()).map_err(refusal_for);
+    let _place = match check_mount(ctx, &settings, &mount).and_then(|()| place()) {
+        Ok(place) => place,
+        Err(refuse) => return request.refuse(&refuse).await,
+    };
+    if !is_heard(&front, &mount, &settings, hold_of(ctx, &mount)).await {
+        return request.refuse(&Refuse::SilentMount).await;
+    }
+    let catalog = ctx.raft.catalog();
+    let (live, _listening) = (ctx.on_air.open(&mount, &catalog), ctx.on_air.listen(&mount, &catalog));
+    let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
+    let reader = match join(ctx, &live, after, packed).await {
+        Ok(reader) if request.guest.stay() => reader,
+        Ok(_) => return Ok(()),
+        Err(refuse) => return request.refuse(&refuse).await,
+    };
+    let nodes = playlist::urls_for(ctx, &request.client, &mount);
+    let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None);
+    unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
+    let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
+    let (_counted, _awaited) = (Counted::new(&ctx.metrics), ctx.handover.stream());
+    request.visit = request.visit.listens(&mount, false);
+    let ordered = async {
+        // A page plays what it was made for.
+        while let Order::MoveTo(_) = ctx.on_air.audience().attend(&mount, session.clone()).await {}
+    };
+    tokio::select! {
+        sent = send(ctx, &mut request, &live, reader, unsent) => return sent,
+        () = ctx.handover.frozen.cancelled() => return Ok(()),
+        () = ordered => {}
+    }
+    // Or it would be back at once.
+    Ok(timeout(WRITE_EVERY, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
+        .await
+        .map_err(|_| FrontError::Slow { what: "taking the end" })??)
+}
+
+fn position(text: &str) -> Option<Position> {
+    let (epoch, seq) = text.split_once('.')?;
+    Some(Position { epoch: epoch.parse().ok()?, seq: seq.parse().ok()? })
+}
+
+async fn join(
+    ctx: &Context,
+    live: &LiveMount,
+    after: Option<Position>,
+    packed: Vec<String>,
+) -> Result<PieceReader, Refuse> {
+    let began = Instant::now();
+    while began.elapsed() < hold_of(ctx, live.name()).clamp(CURRENT_LIMIT * 2, WRITE_LIMIT) {
+        let has_next = after.is_some_and(|after| live.newest() >= Some(after));
+        let is_current = !live.catching_up() && (live.live() || !may_be_old(ctx, live.name()));
+        if has_next || is_current || began.elapsed() >= CURRENT_LIMIT {
+            if live.live() && live.with_log(Track::of).is_none() {
+                return Err(Refuse::Other(
+                    415,
+                    "only sound in MP3, AAC, Opus, Vorbis or FLAC is numbered; ask without after=".into(),
+                ));
+            }
+            if let Some(reader) = live.with_log(|log| PieceReader::new(log, after, BURST_US, packed.clone())) {
+                return Ok(reader);
+            }
+        }
+        sleep(JOIN_EVERY).await;
+    }
+    Err(Refuse::SilentMount)
+}
+
+/// Until the player or the mount has gone, or the player has fallen out of the log.
+async fn send(
+    ctx: &Context,
+    request: &mut Request,
+    live: &LiveMount,
+    mut reader: PieceReader,
+    mut unsent: Vec<u8>,
+) -> Result<(), FrontError> {
+    let (stream, mount, joined) = (&mut request.stream, live.name(), Instant::now());
+    loop {
+        let Ok(piece) = live.with_log(|log| reader.next(log)) else {
+            ctx.metrics.slow_listeners_total.inc();
+            return Ok(());
+        };
+        piece.iter().for_each(|piece| put(&mut unsent, piece));
+        let written = async {
+            stream.write_all(&unsent).await?;
+            stream.flush().await
+        };
+        timeout(WRITE_LIMIT, written).await.map_err(|_| FrontError::Slow { what: "taking the sound" })??;
+        request.visit.sent(std::mem::take(&mut unsent).len() as u64);
+        if piece.is_some() {
+            continue;
+        }
+        let silent = live.silent_for().unwrap_or_default().min(joined.elapsed());
+        let is_held = silent <= hold_of(ctx, mount).max(WRITE_EVERY * 2) || has_silent_source(ctx, mount, silent);
+        // A page says nothing after its request: whatever ends the wait is its end.
+        if !is_held || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_EVERY, stream.read_u8()).await.is_ok() {
+            return Ok(());
+        }
+    }
+}
+
+fn put(out: &mut Vec<u8>, piece: &Piece) {
+    let (seconds, title) = (|flicks| flicks as f64 / FLICKS_PER_S as f64, piece.title.as_deref().map(Title::decode));
+    let head = Head {
+        after: format!("{}.{}", piece.upto.epoch, piece.upto.seq),
+        bytes: piece.data.len(),
+        start_s: seconds(piece.start_flicks),
+        duration_s: seconds(piece.duration_flicks),
+        content_type: piece.content_type.as_deref(),
+        title: title.map(|title| title.text),
+        url: title.map(|title| title.url),
+    };
+    serde_json::to_writer(&mut *out, &head).expect("only texts and numbers are in it");
+    out.push(b'\n');
+    out.extend_from_slice(&piece.data);
+}

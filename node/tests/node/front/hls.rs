@@ -1,0 +1,126 @@
+//! HLS and the numbered stream, asked for at one node after the other.
+
+use super::*;
+
+/// Frames of 26 ms, each with its number in it. A node takes ten seconds of them at once, and the rest as they play.
+fn frames(numbers: std::ops::Range<u32>) -> Vec<u8> {
+    numbers.flat_map(|number| mp3(&format!("<{number}>"))).collect()
+}
+
+fn numbers(body: &str) -> Vec<u32> {
+    body.split('<').filter_map(|part| part.split_once('>')?.0.parse().ok()).collect()
+}
+
+/// Head and body.
+async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
+    let answer = ask(context, &format!("GET {target} HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n")).await;
+    answer.split_once("\r\n\r\n").map(|(head, body)| (head.to_owned(), body.to_owned())).expect("a head")
+}
+
+/// The number of the first segment in a mount's playlist.
+async fn first_listed(context: &Context, mount: &str, agent: &str) -> u64 {
+    let (head, playlist) = get(context, &format!("{mount}.m3u8"), agent).await;
+    assert!(head.contains(" 200 ") && head.contains("Connection: close\r\n"), "{head}{playlist}");
+    let first = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")?.strip_suffix(".mp3")?.parse().ok());
+    first.expect(&playlist)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waited_for() {
+    let mut cluster = Cluster::start(3).await;
+    let mounted = create(cluster.context(0), "/a/live", MountSettings::default()).await;
+    let origin = cluster.follower().await;
+    let [one, other] = [(origin + 1) % 3, (origin + 2) % 3];
+    let mut sender = source(cluster.context(origin), &mounted, "/a/live", "").await;
+    page_says(cluster.context(origin), &mounted, "/admin/metadata?mode=updinfo&mount=/a/live&song=Nina", "success")
+        .await;
+    sender.write_all(&frames(0..20)).await.unwrap();
+    page_says(cluster.context(origin), &mounted, "/currentsong", "Nina").await;
+    sender.write_all(&frames(20..480)).await.unwrap();
+    let first = first_listed(cluster.context(one), "/a/live", "a").await;
+    let (mut page, _) = listener(cluster.context(one), "/a/live?after=now&packed=audio/mpeg", "").await;
+    let heard = read_to(&mut page, "<479>").await;
+    assert!(heard.starts_with(r#"{"nodes":["http://"#) && heard.contains(r#""title":"Nina""#), "{heard:.400}");
+    let after = heard.rsplit(r#"{"after":""#).next().and_then(|rest| rest.split('"').next()).unwrap();
+    cluster.stop(origin).await;
+
+    let segment = |node, n| {
+        let context = cluster.context(node);
+        async move { get(context, &format!("/a/live.hls/{}.mp3", first + n), "a").await.1 }
+    };
+    let go_on = async {
+        let mut sender = source(cluster.context(other), &mounted, "/a/live", "").await;
+        sender.write_all(&frames(480..700)).await.unwrap();
+        sender
+    };
+    let (held, _sender) = tokio::join!(segment(one, 3), go_on);
+    let mut all = Vec::new();
+    for n in 0..4 {
+        let body = segment(other, n).await;
+        assert!(
+            body.starts_with("ID3") && (n == 0 || body.contains("Nina")) && body == segment(one, n).await,
+            "segment {n}"
+        );
+        all.extend(numbers(&body));
+    }
+    assert!(all.iter().copied().eq(0..613) && all.ends_with(&numbers(&held)) && held.contains("<480>"), "{all:?}");
+    let (mut page, _) = listener(cluster.context(other), &format!("/a/live?after={after}"), "").await;
+    let heard = read_to(&mut page, "<699>").await;
+    assert!(heard.contains("audio/mp4") && numbers(&heard).into_iter().eq(480..700), "at the very next frame");
+    for (target, status) in [("/a/live.hls/1.mp3", " 404 "), ("/b.m3u8", " 404 "), ("/a/live?after=7", " 400 ")] {
+        assert!(get(cluster.context(one), target, "a").await.0.contains(status), "{target}");
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kicks_hold_at_all() {
+    let cluster = Cluster::start(3).await;
+    let here = cluster.context(0);
+    let mounted = create(here, "/live", MountSettings { max_listeners: Some(3), ..MountSettings::default() }).await;
+    let mut sender = source(here, &mounted, "/live", "").await;
+    sender.write_all(&frames(0..470)).await.unwrap();
+    let first = first_listed(here, "/live", "monitor").await;
+    let fetch =
+        async |node, n, agent| get(cluster.context(node), &format!("/live.hls/{}.mp3", first + n), agent).await.0;
+    for (node, n, agent) in [(0, 0, "one"), (1, 1, "one"), (0, 0, "twins"), (1, 0, "twins"), (1, 1, "twins")] {
+        assert!(fetch(node, n, agent).await.contains(" 200 "));
+    }
+    page_says(cluster.context(2), &mounted, "/admin/stats", "<listeners>3</listeners>").await;
+    let list = ask_as(here, &mounted, "/admin/listclients?mount=/live").await;
+    assert_eq!([">one<", ">twins<", ">monitor<"].map(|agent| list.matches(agent).count()), [1, 2, 0], "{list}");
+    assert!(fetch(2, 2, "late").await.contains(" 503 "));
+    assert!(fetch(2, 2, "one").await.contains(" 200 "), "he listens already, though not here");
+
+    let id = list.split(">one<").nth(1).and_then(|rest| rest.split("<ID>").nth(1)?.split('<').next()).expect(&list);
+    page_says(here, &mounted, &format!("/admin/killclient?mount=/live&id={id}"), "removed").await;
+    for node in 0..3 {
+        assert!(fetch(node, 2, "one").await.contains(" 403 "));
+    }
+    page_says(cluster.context(2), &mounted, "/admin/stats", "<listeners>2</listeners>").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let low = create(context, "/low", MountSettings::default()).await;
+    let high = create(context, "/live", MountSettings { variants: vec!["/low".into()], ..Default::default() }).await;
+    let mut senders = [source(context, &low, "/low", "").await, source(context, &high, "/live", "").await];
+    for sender in &mut senders {
+        sender.write_all(&frames(0..470)).await.unwrap();
+    }
+    let (_, variants) = get(context, "/live.hls/variants.m3u8", "a").await;
+    let uris: Vec<_> = variants.lines().filter(|line| !line.starts_with('#')).collect();
+    assert!(uris == ["../live.m3u8", "../low.m3u8"] && variants.contains("BANDWIDTH=127"), "{variants}");
+
+    create(context, "/b.ogg", MountSettings { hls_aac: Some(true), ..Default::default() }).await;
+    let has_sibling = || context.raft.catalog().mounts.keys().any(|name| name.as_str() == "/b.ogg.aac");
+    eventually("it is made", async || has_sibling().then_some(())).await;
+    let stranger = ask(context, &format!("PUT /b.ogg.aac HTTP/1.0\r\nAuthorization: {}\r\n\r\n", low.login)).await;
+    assert!(stranger.contains(" 401 "), "{stranger}");
+    admin(context).await.delete_mount(DeleteMountRequest { name: "/b.ogg".into() }).await.unwrap();
+    eventually("it is deleted", async || (!has_sibling()).then_some(())).await;
+    cluster.shutdown().await;
+}
