@@ -6,6 +6,7 @@ mod router;
 mod scrape;
 mod shared;
 pub(crate) mod statsd;
+mod web;
 
 pub use router::router;
 pub(crate) use scrape::{ByLabel, register};

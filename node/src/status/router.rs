@@ -1,6 +1,6 @@
-//! The pages: `/`, `/status.json`, `/status-json.xsl`, `/metrics`, `/healthz`.
+//! The pages: `/`, `/player.js`, `/player.html`, `/status.json`, `/status-json.xsl`, `/metrics`, `/healthz`.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_policy::{
@@ -13,40 +13,18 @@ use axum::{
     extract::{Request, State},
     http::{HeaderName, HeaderValue, StatusCode, header},
     middleware::{self, Next},
-    response::{Html, IntoResponse, Response},
+    response::{IntoResponse, Response},
     routing::get,
 };
-use base64::Engine;
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
-use sha2::{Digest, Sha256};
 
 use super::{
     Shared,
     scrape::{self, ByLabel},
+    web,
 };
 use crate::{context::Context, metrics::Metrics};
-
-/// The page, whole: no asset is loaded from anywhere.
-const PAGE: &str = include_str!("index.html");
-
-/// Only the page's own script and style run, and only this node is asked.
-static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
-    let text = format!(
-        "default-src 'none'; script-src {}; style-src {}; connect-src 'self'; media-src 'self'; img-src data:; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-        hash_of("script"),
-        hash_of("style")
-    );
-    HeaderValue::from_str(&text).expect("base64 and the words around it are visible ASCII")
-});
-
-/// The CSP source of an inline element, by its text's hash.
-fn hash_of(element: &str) -> String {
-    let (open, close) = (format!("<{element}>"), format!("</{element}>"));
-    let text = PAGE.split_once(&open).and_then(|(_, rest)| rest.split_once(&close)).map_or("", |(text, _)| text);
-    format!("'sha256-{}'", base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text)))
-}
 
 /// What the pages read.
 #[derive(Clone)]
@@ -89,7 +67,9 @@ pub fn router(ctx: Context) -> Router {
 
 pub(super) fn routes(pages: Pages) -> Router {
     Router::new()
-        .route("/", get(index))
+        .route("/", get(web::index))
+        .route("/player.js", get(web::player))
+        .route("/player.html", get(web::frame))
         .route("/status.json", get(status_json))
         .route("/status-json.xsl", get(icecast_json))
         .route("/metrics", get(metrics))
@@ -101,11 +81,14 @@ pub(super) fn routes(pages: Pages) -> Router {
 
 /// The headers that each answer has.
 async fn secure(request: Request, next: Next) -> Response {
+    let is_framed = request.uri().path() == "/player.html";
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
+    if !is_framed {
+        headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+    }
     for (name, value) in [
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::X_FRAME_OPTIONS, "DENY"),
         (header::REFERRER_POLICY, "no-referrer"),
         (header::CACHE_CONTROL, "no-store"),
         (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
@@ -116,10 +99,6 @@ async fn secure(request: Request, next: Next) -> Response {
         headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("default-src 'none'"));
     }
     response
-}
-
-async fn index() -> Response {
-    ([(header::CONTENT_SECURITY_POLICY, POLICY.clone())], Html(PAGE)).into_response()
 }
 
 async fn status_json(State(pages): State<Pages>) -> Response {

@@ -1,11 +1,15 @@
 use std::time::Duration;
 
 use axum::body::Body;
+use base64::Engine;
 use http_body_util::BodyExt;
+use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::*;
+
+const PAGE: &str = include_str!("web/index.html");
 
 fn pages() -> Pages {
     let metrics = Arc::new(Metrics::default());
@@ -39,10 +43,21 @@ async fn the_page_runs_only_its_own_script() {
     assert!(!policy.contains(&empty) && !policy.contains("unsafe"), "{policy}");
     assert_eq!(headers["x-content-type-options"], "nosniff");
     // Nothing that the policy would block, and no markup out of data.
-    assert_eq!((body.matches("<script").count(), body.matches("<style").count()), (1, 1));
+    assert_eq!((body.matches("<script>").count(), body.matches("<style").count()), (1, 1));
     for bad in ["innerHTML", "insertAdjacentHTML", "document.write", " style=\"", " onclick=", "http://", "https://"] {
         assert!(!body.contains(bad), "{bad}");
     }
+}
+
+#[tokio::test]
+async fn the_players_frame_may_stand_in_other_sites_and_nothing_else() {
+    for (path, may) in [("/player.html", true), ("/", false)] {
+        let (_, headers, _) = get_from(&pages(), path).await;
+        let allows = headers["content-security-policy"].to_str().unwrap().ends_with("frame-ancestors *");
+        assert_eq!((allows, !headers.contains_key("x-frame-options")), (may, may), "{path}");
+    }
+    let (_, headers, script) = get_from(&pages(), "/player.js").await;
+    assert!(headers["content-type"].to_str().unwrap().starts_with("text/javascript") && !script.contains("innerHTML"));
 }
 
 #[tokio::test]

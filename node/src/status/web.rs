@@ -1,0 +1,52 @@
+//! What browsers are sent: the front page, the player for a station's page, and that player in a frame.
+
+use std::sync::LazyLock;
+
+use axum::{
+    http::header,
+    response::{Html, IntoResponse},
+};
+use base64::Engine;
+use sha2::{Digest, Sha256};
+
+const INDEX: &str = include_str!("web/index.html");
+const FRAME: &str = include_str!("web/frame.html");
+/// In a block of its own: the page that loads it gains one element, and no names.
+const PLAYER: &str = concat!(
+    "\"use strict\";\n{\n",
+    include_str!("web/numbered.js"),
+    include_str!("web/sound.js"),
+    include_str!("web/element.js"),
+    "}\n"
+);
+
+static INDEX_POLICY: LazyLock<String> = LazyLock::new(|| policy(INDEX, "'none'"));
+static FRAME_POLICY: LazyLock<String> = LazyLock::new(|| policy(FRAME, "*"));
+
+/// Only the page's own script and style run, and the player, which goes to other nodes and shows the station's covers.
+fn policy(page: &str, ancestors: &str) -> String {
+    let (script, style) = (hash_of(page, "script"), hash_of(page, "style"));
+    format!(
+        "default-src 'none'; script-src 'self' {script}; style-src {style}; connect-src *; media-src * blob:; img-src * data:; \
+         base-uri 'none'; form-action 'none'; frame-ancestors {ancestors}"
+    )
+}
+
+/// The CSP source of an inline element, by its text's hash.
+fn hash_of(page: &str, element: &str) -> String {
+    let (open, close) = (format!("<{element}>"), format!("</{element}>"));
+    let text = page.split_once(&open).and_then(|(_, rest)| rest.split_once(&close)).map_or("", |(text, _)| text);
+    format!("'sha256-{}'", base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text)))
+}
+
+pub(super) async fn index() -> impl IntoResponse {
+    ([(header::CONTENT_SECURITY_POLICY, INDEX_POLICY.as_str())], Html(INDEX))
+}
+
+pub(super) async fn frame() -> impl IntoResponse {
+    ([(header::CONTENT_SECURITY_POLICY, FRAME_POLICY.as_str())], Html(FRAME))
+}
+
+pub(super) async fn player() -> impl IntoResponse {
+    ([(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], PLAYER)
+}

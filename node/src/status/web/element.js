@@ -1,0 +1,151 @@
+// <autoradio-player mount="/live.mp3">: play, volume, title, cover, "live" (docs/player.md).
+
+const SERVER = new URL(document.currentScript?.src || location.href).origin;
+// How often the title is asked for, where it does not come with the sound.
+const TITLE_EVERY_MS = 15000;
+const WORDS = { play: "Play", stop: "Stop", volume: "Volume", live: "Live", connecting: "Connecting…", off: "Off air" };
+const STYLE = `
+:host { display: block; container-type: inline-size; }
+:host([hidden]), [hidden] { display: none !important; }
+.box { display: flex; align-items: center; gap: .75em; padding: .6em; color: var(--autoradio-color, #1c1c1a);
+  background: var(--autoradio-background, #fff); border: var(--autoradio-border, 1px solid #c8c8c0); border-radius: var(--autoradio-radius, .5em); }
+button { flex: none; width: 3em; height: 3em; font: inherit; border: 0; border-radius: 50%; cursor: pointer; display: grid; place-items: center;
+  background: var(--autoradio-accent, #14713c); color: var(--autoradio-on-accent, #fff); }
+button::before { content: ""; width: 1.1em; height: 1.1em; background: currentColor; forced-color-adjust: none; clip-path: polygon(15% 0, 100% 50%, 15% 100%); }
+button.stop::before { clip-path: none; }
+:focus-visible { outline: 3px solid var(--autoradio-accent, #14713c); outline-offset: 2px; }
+img { flex: none; width: 3em; height: 3em; object-fit: cover; border-radius: calc(var(--autoradio-radius, .5em) / 2); }
+.text { flex: 1; min-width: 0; }
+.text > div { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
+.name { font-weight: 600; }
+.state { font-size: .8em; margin-inline-start: .6em; }
+.state.live::before { content: ""; display: inline-block; width: .6em; height: .6em; margin-inline-end: .35em; border-radius: 50%; background: var(--autoradio-live, #d22); }
+input { width: 6em; accent-color: var(--autoradio-accent, #14713c); }
+@container (max-width: 24em) { input { width: 3.5em; } }`;
+
+class Player extends HTMLElement {
+  static observedAttributes = ["mount", "name", "cover"];
+  // The element that plays, for pages that want its events.
+  audio = document.createElement("audio");
+  #parts = {};
+  // While it plays, or tries to.
+  #playing = null;
+  // Titles that have come and are not heard yet; null while none come with the sound.
+  #coming = null;
+  #now = {};
+  #timer = 0;
+
+  constructor() {
+    super();
+    const root = this.attachShadow({ mode: "open" });
+    // No markup and no <style>: a page's Content-Security-Policy has no say in these.
+    const add = (parent, tag, name, properties) => {
+      const made = this.#parts[name] = Object.assign(document.createElement(tag), { className: name }, properties);
+      made.setAttribute("part", name);
+      return parent.appendChild(made);
+    };
+    try {
+      const sheet = new CSSStyleSheet();
+      sheet.replaceSync(STYLE);
+      root.adoptedStyleSheets = [sheet];
+    } catch {
+      // Safari before 16.4.
+      add(root, "style", "style", { textContent: STYLE });
+    }
+    const box = add(root, "div", "box");
+    add(box, "button", "button", { type: "button", onclick: () => this.#playing ? this.stop() : this.play() });
+    const cover = add(box, "img", "cover", { alt: "", hidden: true, referrerPolicy: "no-referrer" });
+    cover.onload = cover.onerror = event => { cover.hidden = event.type === "error"; };
+    const text = add(box, "div", "text"), heading = add(text, "div", "heading");
+    add(heading, "span", "name");
+    add(heading, "span", "state").setAttribute("role", "status");
+    add(text, "div", "title");
+    add(box, "input", "volume", { type: "range", min: 0, max: 100, step: 5, value: 100,
+      oninput: event => { this.audio.volume = event.target.value / 100; } });
+    box.setAttribute("role", "group");
+    root.append(this.audio);
+    for (const name of ["playing", "waiting", "timeupdate"]) this.audio.addEventListener(name, () => this.#draw());
+    // By a headset's button, or a call: a live stream is not paused, but left.
+    this.audio.addEventListener("pause", () => { if (this.audio.paused && !this.audio.ended && !this.audio.error) this.stop(); });
+  }
+
+  connectedCallback() {
+    this.#timer = setInterval(() => this.#ask(), TITLE_EVERY_MS);
+    this.#draw();
+  }
+
+  disconnectedCallback() {
+    clearInterval(this.#timer);
+    this.stop();
+  }
+
+  attributeChangedCallback(name, before, value) {
+    if (name === "mount" && before !== value) {
+      this.#now = {};
+      this.#ask();
+      if (this.#playing) this.play();
+    }
+    this.#draw();
+  }
+
+  play() {
+    this.stop();
+    if (!this.getAttribute("mount")) return;
+    const playing = this.#playing = new AbortController();
+    const onTitle = (title, cover, atS) => (this.#coming ??= []).push({ title, cover, atS });
+    keepPlaying(this.audio, SERVER + this.#path(), onTitle, playing.signal).catch(() => this.#playing === playing && this.stop());
+    navigator.mediaSession?.setActionHandler("play", () => this.play());
+    this.#draw();
+  }
+
+  stop() {
+    if (!this.#playing) return;
+    this.#playing.abort();
+    this.#playing = this.#coming = null;
+    this.audio.removeAttribute("src");
+    this.audio.load();
+    this.#draw();
+  }
+
+  #path() {
+    return ("/" + this.getAttribute("mount").replace(/^\//, "")).split("/").map(encodeURIComponent).join("/");
+  }
+
+  // What is on air, as Icecast's status has it.
+  async #ask() {
+    if (!this.getAttribute("mount") || document.hidden || (this.#coming && this.#now.isOnAir)) return;
+    const path = decodeURIComponent(this.#path());
+    const status = await fetch(SERVER + "/status-json.xsl", { credentials: "omit", signal: AbortSignal.timeout?.(TITLE_EVERY_MS) })
+      .then(answer => answer.json()).catch(() => null);
+    if (!status || path !== decodeURIComponent(this.#path())) return;
+    const source = [status.icestats.source ?? []].flat().find(it => decodeURIComponent(new URL(it.listenurl).pathname) === path);
+    Object.assign(this.#now, { isOnAir: Boolean(source), name: source?.server_name }, this.#coming ? {} : { title: source?.title });
+    this.#draw();
+  }
+
+  #draw() {
+    const { box, button, cover, name, state, title, volume } = this.#parts, now = this.#now;
+    while (this.#coming?.[0]?.atS <= this.audio.currentTime) Object.assign(now, this.#coming.shift());
+    const word = key => this.getAttribute("label-" + key) ?? WORDS[key];
+    // What is written again is read out again.
+    const write = (part, text) => part.textContent !== text && (part.textContent = text, true);
+    const isHeard = this.audio.readyState > HTMLMediaElement.HAVE_CURRENT_DATA;
+    const is = this.#playing ? (isHeard ? "live" : now.isOnAir === false ? "off" : "connecting") : { true: "live", false: "off" }[now.isOnAir];
+    write(name, this.getAttribute("name") ?? now.name ?? this.getAttribute("mount") ?? "");
+    write(state, is ? word(is) : "");
+    state.classList.toggle("live", is === "live");
+    button.classList.toggle("stop", Boolean(this.#playing));
+    box.setAttribute("aria-label", name.textContent);
+    button.setAttribute("aria-label", word(this.#playing ? "stop" : "play"));
+    volume.setAttribute("aria-label", word("volume"));
+    // ICY's address may be a page as well as a picture.
+    const picture = /^https?:.*\.(jpe?g|png|webp|gif|avif)(\?|$)/i.test(now.cover) ? now.cover : this.getAttribute("cover");
+    if (!picture) { cover.hidden = true; cover.removeAttribute("src"); } else if (cover.getAttribute("src") !== picture) cover.src = picture;
+    write(title, String(now.title ?? ""));
+    if (this.#playing && navigator.mediaSession && navigator.mediaSession.metadata?.title !== title.textContent) {
+      navigator.mediaSession.metadata = new MediaMetadata({ title: title.textContent, artist: name.textContent, artwork: picture ? [{ src: picture }] : [] });
+    }
+  }
+}
+
+if (!customElements.get("autoradio-player")) customElements.define("autoradio-player", Player);

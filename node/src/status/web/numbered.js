@@ -1,0 +1,86 @@
+// A mount's numbered stream, from whichever node has it (docs/player.md).
+
+// A node writes each second. One that has sent nothing for so long is dead, or cut off from the source.
+const QUIET_MS = 2500;
+// On a slow line, or while the source is away, each try is given longer than the one before, up to this.
+const QUIET_MAX_MS = 10000;
+// When all nodes have failed in a row: the first wait, and the longest.
+const RETRY_MS = [500, 8000];
+// Longer than any line and any piece.
+const UNREAD_BYTES_MAX = 32 << 20;
+
+// The mount has no numbered stream, or this browser cannot play it.
+class Unsupported extends Error {}
+// An operator has disconnected this listener.
+class Kicked extends Error {}
+
+function pause(ms, signal) {
+  return new Promise(resolve => {
+    const done = () => { clearTimeout(timer); signal.removeEventListener("abort", done); resolve(); };
+    const timer = setTimeout(done, signal.aborted ? 0 : ms);
+    signal.addEventListener("abort", done);
+  });
+}
+
+// So that listeners who lost their node together do not come back together.
+const backOff = failures => Math.min(RETRY_MS[0] * 2 ** failures, RETRY_MS[1]) * (0.5 + Math.random() / 2);
+
+// What one node sends: lines of JSON, each with the bytes that follow it as `data`.
+async function* records(url, quietMs, signal) {
+  const own = new AbortController(), abort = () => own.abort();
+  const inTime = async promise => {
+    const timer = setTimeout(abort, quietMs);
+    try { return await promise; } finally { clearTimeout(timer); }
+  };
+  signal.addEventListener("abort", abort);
+  try {
+    const answer = await inTime(fetch(url, { signal: own.signal, credentials: "omit", cache: "no-store" }));
+    if (answer.status === 415) throw new Unsupported();
+    if (answer.headers.get("content-type") !== "application/vnd.autoradio.numbered") throw new Error(answer.status);
+    const reader = answer.body.getReader();
+    let unread = new Uint8Array();
+    const more = async () => {
+      const { value, done } = await inTime(reader.read());
+      if (done || unread.length > UNREAD_BYTES_MAX) throw new Error("the stream has ended");
+      const both = new Uint8Array(unread.length + value.length);
+      both.set(unread);
+      both.set(value, unread.length);
+      unread = both;
+    };
+    for (;;) {
+      while (!unread.includes(10)) await more();
+      const start = unread.indexOf(10) + 1, head = JSON.parse(new TextDecoder().decode(unread.subarray(0, start)));
+      const end = start + (head.bytes ?? 0);
+      while (unread.length < end) await more();
+      const data = unread.subarray(start, end);
+      unread = unread.subarray(end);
+      yield { ...head, data };
+    }
+  } finally {
+    signal.removeEventListener("abort", abort);
+    abort();
+  }
+}
+
+// The pieces of the mount at `home`, each once and in order, until `signal`. `packed`: the types that may come as they are.
+async function* pieces(home, packed, signal) {
+  let nodes = [home], after = "now", failures = 0;
+  while (!signal.aborted) {
+    const node = nodes[0], quietMs = Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
+    try {
+      for await (const record of records(`${node}?after=${after}&packed=${packed}`, quietMs, signal)) {
+        if (record.end) throw new Kicked();
+        // The name of all nodes comes last: the browser may remember a dead one's address for it.
+        if (record.nodes) nodes = [...new Set([node, ...record.nodes, home])];
+        if (!record.after) continue;
+        [after, failures] = [record.after, 0];
+        yield record;
+      }
+    } catch (error) {
+      if (error instanceof Unsupported || error instanceof Kicked) throw error;
+    }
+    nodes.push(nodes.shift());
+    if (++failures % nodes.length === 0) await pause(backOff(failures / nodes.length - 1), signal);
+  }
+}
+

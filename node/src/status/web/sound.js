@@ -1,0 +1,95 @@
+// Three ways to hear a mount in an <audio>, the best first. Each plays until `signal`, or throws `Unsupported`.
+
+const Source = window.MediaSource ?? window.ManagedMediaSource;
+// What is in hand before it begins, and before it goes on after running dry: a machine's death takes up to four seconds.
+const CUSHION_S = 5;
+// What was heard is kept so long; with more than this in hand, the sound has stood still, and it goes on nearer to now.
+const BEHIND_S = 10, AHEAD_MAX_S = 45;
+// A plain stream that does not move for so long is asked for anew.
+const STALL_MS = 8000;
+
+// The first of these events; it fails on `error`, and ends with `signal`.
+function once(target, name, signal) {
+  return new Promise((resolve, reject) => {
+    const listening = new AbortController(), options = { signal: listening.signal };
+    const settle = how => () => { listening.abort(); how(new Error(name + " failed")); };
+    target.addEventListener(name, settle(resolve), options);
+    target.addEventListener("error", settle(reject), options);
+    signal.addEventListener("abort", settle(reject), options);
+    if (signal.aborted) settle(reject)();
+  });
+}
+
+// From the numbered stream: no frame is lost when a node dies. `onTitle` gets each title with the time at which it is heard.
+async function playNumbered(audio, home, onTitle, signal) {
+  if (!Source) throw new Unsupported();
+  const source = new Source(), url = URL.createObjectURL(source);
+  // An iPhone opens no source without it.
+  audio.disableRemotePlayback = true;
+  audio.src = url;
+  try { await once(source, "sourceopen", signal); } finally { URL.revokeObjectURL(url); }
+  // Only where nothing else will do: WebKit says that it takes packed audio, and then does not.
+  const packed = Source.isTypeSupported('audio/mp4; codecs="mp3"') ? [] : ["audio/mpeg"];
+  const change = (how, ...what) => { buffer[how](...what); return once(buffer, "updateend", signal); };
+  let buffer, type, endS = 0, heldBack = [];
+  for await (const next of pieces(home, packed, signal)) {
+    heldBack.push(next);
+    const inHandS = endS - audio.currentTime;
+    if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < CUSHION_S) continue;
+    for (const piece of heldBack.splice(0)) {
+      if (piece.content_type) {
+        if (!Source.isTypeSupported(piece.content_type)) throw new Unsupported();
+        const isOther = type !== undefined && type !== piece.content_type;
+        type = piece.content_type;
+        buffer ??= source.addSourceBuffer(type);
+        if (isOther) buffer.changeType(type);
+        // Each connection counts from 0. Packed audio does not count at all, and just goes on.
+        if (!packed.includes(type)) Object.assign(buffer, { mode: "segments", timestampOffset: endS - piece.start_s });
+        else if (isOther) buffer.timestampOffset = endS;
+      }
+      if (piece.title !== undefined) onTitle(piece.title, piece.url, endS);
+      await change("appendBuffer", piece.data);
+      endS += piece.duration_s;
+    }
+    if (endS - audio.currentTime > AHEAD_MAX_S) audio.currentTime = endS - 2 * CUSHION_S;
+    if (buffer.buffered.length && buffer.buffered.start(0) < audio.currentTime - 2 * BEHIND_S) {
+      await change("remove", 0, audio.currentTime - BEHIND_S);
+    }
+  }
+}
+
+// From a URL that the browser plays by itself, until that ends or stands still.
+async function playUrl(audio, url, signal) {
+  audio.src = url;
+  for (let before = 0, stillMs = 0; stillMs < STALL_MS && !audio.ended && !signal.aborted; before = audio.currentTime) {
+    if (audio.error) throw audio.error.code === MediaError.MEDIA_ERR_SRC_NOT_SUPPORTED ? new Unsupported() : audio.error;
+    await pause(500, signal);
+    // A new mount's playlist is held for twice as long.
+    stillMs = audio.currentTime === before ? stillMs + (before ? 500 : 200) : 0;
+  }
+}
+
+async function playHls(audio, home, _onTitle, signal) {
+  if (!audio.canPlayType("application/vnd.apple.mpegurl")) throw new Unsupported();
+  await playUrl(audio, home + ".m3u8", signal);
+}
+
+const playPlain = (audio, home, _onTitle, signal) => playUrl(audio, `${home}?at=${Date.now()}`, signal);
+
+// Plays the mount at `home` in the best way that works, and begins anew when that breaks. Throws `Kicked`, and what `play()` refuses.
+async function keepPlaying(audio, home, onTitle, signal) {
+  const ways = [playNumbered, playHls, playPlain];
+  for (let way = 0, failures = 0; !signal.aborted; ) {
+    const began = Date.now(), playing = ways[way](audio, home, onTitle, signal);
+    // At once, while the click still counts.
+    const refused = new Promise((_, reject) => {
+      if (audio.getAttribute("src")) audio.play().catch(error => error.name === "NotAllowedError" && reject(error));
+    });
+    const error = await Promise.race([playing, refused]).catch(error => error);
+    if (error instanceof Kicked || error?.name === "NotAllowedError") throw error;
+    failures = Date.now() - began > 2 * STALL_MS + RETRY_MS[1] ? 0 : failures + 1;
+    if (error instanceof Unsupported || failures % 3 === 2) way = (way + 1) % ways.length;
+    if (!(error instanceof Unsupported) || way === 0) await pause(backOff(failures), signal);
+  }
+}
+
