@@ -1,0 +1,52 @@
+"""The deaths of docs/hls.md; scripts/deaths gives it a folder, and hosts."""
+
+import sys
+import time
+from pathlib import Path
+
+import players
+import report
+from hosts import Hosts
+from process import output, within
+
+PACKAGES = "chromium firefox-esr webkit2gtk-driver ffmpeg mpv gstreamer1.0-tools vlc-bin icecast2"
+KINDS = {"kill -9": Hosts.kill, "power off": Hosts.power_off, "drain and stop": Hosts.drain}
+# Longer than any player's buffer lasts.
+DEAD_S = 14
+
+
+def main():
+    times, format, *wanted = [*sys.argv[1:], *["30", "AAC"][len(sys.argv) - 1 :]]
+    hosts = Hosts(format)
+    # As long as a mount needs until players of HLS have their full three segments.
+    time.sleep(14)
+    everybody = players.start(tuple(wanted))
+    within(90, lambda: all(player.plays() for player in everybody))
+    heard = {kind: {player.name: [] for player in everybody} for kind in KINDS}
+    for number in range(1, int(times) + 1):
+        for kind, die in KINDS.items():
+            died_at = time.monotonic()
+            die(hosts)
+            time.sleep(DEAD_S)
+            fates = {player.name: player.since(died_at) for player in everybody}
+            for name, fate in fates.items():
+                heard[kind][name].append(fate)
+            said = [f"{name} {silent:.1f} s, {breaks} breaks" for name, (silent, breaks) in fates.items() if silent or breaks]
+            print(f"{number}, {kind}: {'; '.join(said) or 'nobody heard it'}", flush=True)
+            hosts.revive()
+            anew = [player for player in everybody if player.stays or not player.plays()]
+            for player in anew:
+                player.begin_anew()
+            time.sleep(2)
+            within(10, lambda: all(player.plays() for player in anew))
+    names = [player.name for player in everybody]
+    versions = output(f"dpkg-query --show --showformat='${{Package}} ${{source:Upstream-Version}}, ' {PACKAGES}")
+    table = report.table(heard, names, f"{versions}hls.js 1.7.5, in {format}")
+    print(table)
+    Path("table.md").write_text(table)
+    Path("deaths.svg").write_text(report.picture(heard, names))
+    promised = [deaths for by in heard.values() for name, deaths in by.items() if not name.startswith(("VLC", "Icecast"))]
+    return any(sum(fate != (0, 0) for fate in deaths) > len(deaths) // 30 for deaths in promised)
+
+
+sys.exit(main())
