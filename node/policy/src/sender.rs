@@ -68,6 +68,14 @@ impl Request<'_> {
     }
 }
 
+/// The head of a request that only tries a login: a title without a song.
+#[must_use]
+pub fn login_check(mount: &MountName, host: &str, (user, password): (&str, &str)) -> String {
+    let query = url::form_urlencoded::Serializer::new(String::new()).append_pair("mount", mount.as_str()).finish();
+    let (host, login) = (bounded_text(host, MAX_ICE_VALUE_BYTES), STANDARD.encode(format!("{user}:{password}")));
+    format!("GET /admin/metadata?mode=updinfo&{query} HTTP/1.0\r\nHost: {host}\r\nAuthorization: Basic {login}\r\n\r\n")
+}
+
 /// Who a source is, if it numbers its frames.
 #[must_use]
 pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
@@ -131,6 +139,14 @@ pub struct Address {
     pub host: String,
     /// What is connected to.
     pub at: SocketAddr,
+}
+
+impl Address {
+    /// What it is called in `Host`.
+    #[must_use]
+    pub fn authority(&self) -> String {
+        if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() }
+    }
 }
 
 /// Where nodes take sources, with TLS or without: the fit ones first.

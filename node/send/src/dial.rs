@@ -12,7 +12,7 @@ use std::{
 use autoradio_machine::SenderTurn;
 use autoradio_policy::{
     relay::{AnswerHead, ForeignAnswer, parse_answer},
-    sender::{Address, Report, Request},
+    sender::{Address, Report, Request, login_check},
 };
 use bytes::BytesMut;
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -31,8 +31,8 @@ use crate::{
 
 /// Between the beginnings of two connections: a dead machine holds nobody up.
 const APART: Duration = Duration::from_millis(50);
-/// The first packet, and one more after a second.
-const CONNECT_LIMIT: Duration = Duration::from_millis(1_900);
+/// The first packet, one more after a second, and a short question.
+const CONNECT_LIMIT: Duration = Duration::from_millis(2_500);
 /// A node may have to wait for an election, and for the other nodes' logs.
 const ANSWER_LIMIT: Duration = Duration::from_secs(7);
 /// Of a refusal's text.
@@ -79,7 +79,9 @@ impl Dialer {
     pub(crate) async fn dial(self, nodes: Vec<Address>, station: Station) -> Result<(Link, Report), Failure> {
         let connect = async |(place, node): (u32, Address)| {
             sleep(APART * place).await;
-            let connected = timeout(CONNECT_LIMIT, TcpStream::connect(node.at)).await;
+            // The kernel takes connections also for a process that stands still: that one must not be waited for first.
+            let lives = self.exchange(&node, "OPTIONS * HTTP/1.0\r\n\r\n");
+            let connected = timeout(CONNECT_LIMIT, async { tokio::try_join!(self.connect(&node), lives) }).await;
             (node, connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())))
         };
         let mut connections = FuturesUnordered::new();
@@ -89,7 +91,10 @@ impl Dialer {
         let mut worst = Failure::Nobody("no node has an address".into());
         while let Some((node, connected)) = connections.next().await {
             let host = node.host.clone();
-            let asked = async { self.ask(node, connected?, &station).await };
+            let asked = async {
+                let (connection, (greeting, ..)) = connected?;
+                self.ask(node, connection, is_ours(&greeting), &station).await
+            };
             let failure = match timeout(ANSWER_LIMIT, asked).await {
                 Ok(Ok(Ok(linked))) => return Ok(linked),
                 Ok(Ok(Err(failure))) => failure,
@@ -103,36 +108,53 @@ impl Dialer {
         Err(worst)
     }
 
-    async fn ask(
-        &self,
-        node: Address,
-        socket: TcpStream,
-        Station { content_type, ice }: &Station,
-    ) -> io::Result<Result<(Link, Report), Failure>> {
+    /// Whether the mount is there and takes the login, without claiming it: a title that names no song changes nothing. Where no node
+    /// says otherwise, it does.
+    pub(crate) async fn check_login(&self, nodes: Vec<Address>) -> Result<(), SendError> {
+        let Options { mount, user, password, .. } = &*self.options;
+        for node in nodes {
+            let head = login_check(mount, &node.authority(), (user, password));
+            match timeout(ANSWER_LIMIT, self.exchange(&node, &head)).await {
+                Ok(Ok((answer, ..))) if is_ours(&answer) => {
+                    return match answer.status {
+                        401 => Err(SendError::NotAllowed(node.host)),
+                        400 => Err(SendError::NoMount(node.host)),
+                        _ => Ok(()),
+                    };
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn connect(&self, node: &Address) -> io::Result<Box<dyn Connection>> {
+        let socket = TcpStream::connect(node.at).await?;
         socket.set_nodelay(true)?;
-        let Options { mount, tls, user, password, .. } = &*self.options;
-        let mut connection: Box<dyn Connection> = match tls {
+        Ok(match &self.options.tls {
             None => Box::new(socket),
             Some(tls) => {
                 Box::new(tls.connect(ServerName::try_from(node.host.clone()).map_err(io::Error::other)?, socket).await?)
             }
-        };
+        })
+    }
+
+    /// A request on a connection of its own.
+    async fn exchange(&self, node: &Address, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
+        request(&mut self.connect(node).await?, head).await
+    }
+
+    async fn ask(
+        &self,
+        node: Address,
+        mut connection: Box<dyn Connection>,
+        is_node: bool,
+        Station { content_type, ice }: &Station,
+    ) -> io::Result<Result<(Link, Report), Failure>> {
+        let Options { mount, user, password, .. } = &*self.options;
         let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
-        let host = if node.host.contains(':') { format!("[{}]", node.host) } else { node.host.clone() };
-        let request = Request { mount, host: &host, login: (user, password), sender, content_type, ice };
-        connection.write_all(request.head().as_bytes()).await?;
-        connection.flush().await?;
-        let mut read = BytesMut::new();
-        let (answer, rest) = loop {
-            if connection.read_buf(&mut read).await? == 0 {
-                return Err(io::Error::other("it has closed the connection"));
-            }
-            match parse_answer(&read) {
-                AnswerHead::Incomplete => {}
-                AnswerHead::Whole { answer, body_offset } => break (answer, read.split_off(body_offset)),
-                AnswerHead::Bad => return Err(io::Error::other("it speaks no HTTP; is it https://?")),
-            }
-        };
+        let asked = Request { mount, host: &node.authority(), login: (user, password), sender, content_type, ice };
+        let (answer, rest) = request(&mut connection, &asked.head()).await?;
         if answer.status == 101 {
             let mut link = Link::new(node, connection, rest);
             return link.report().await.map(|first| Ok((link, first)));
@@ -140,20 +162,67 @@ impl Dialer {
         let mut reason = Vec::new();
         let length = answer.content_length().unwrap_or(0).min(REASON_BYTES_MAX);
         (&rest[..]).chain(connection).take(length).read_to_end(&mut reason).await?;
-        Ok(Err(refusal(node.host, &answer, String::from_utf8_lossy(&reason).trim())))
+        Ok(Err(refusal(node.host, is_node, answer.status, String::from_utf8_lossy(&reason).trim())))
     }
 }
 
-fn refusal(host: String, answer: &ForeignAnswer, reason: &str) -> Failure {
-    match answer.status {
-        200 => Failure::Final(SendError::TooOld(host)),
-        // An address that a node once had may be anybody's now.
-        status if answer.header("server") != Some("autoradio") => {
-            Failure::Nobody(format!("{host}: it answers {status}, and is no node"))
+/// The answer's head, and what came after it.
+async fn request(connection: &mut Box<dyn Connection>, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
+    connection.write_all(head.as_bytes()).await?;
+    connection.flush().await?;
+    let mut read = BytesMut::new();
+    loop {
+        if connection.read_buf(&mut read).await? == 0 {
+            return Err(io::Error::other("it has closed the connection"));
         }
+        match parse_answer(&read) {
+            AnswerHead::Incomplete => {}
+            AnswerHead::Whole { answer, body_offset } => return Ok((answer, read.split_off(body_offset))),
+            AnswerHead::Bad => return Err(io::Error::other("it speaks no HTTP; is it https://?")),
+        }
+    }
+}
+
+fn is_ours(answer: &ForeignAnswer) -> bool {
+    answer.header("server") == Some("autoradio")
+}
+
+fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
+    match status {
+        // An address that a node once had may be anybody's now, and a router without its line answers for all.
+        _ if !is_node => Failure::Nobody(format!("{host}: it answers {status}, and is no node")),
+        200 => Failure::Final(SendError::TooOld(host)),
         401 => Failure::Final(SendError::NotAllowed(host)),
         403 => Failure::InUse,
         404 => Failure::Final(SendError::NoMount(host)),
         _ => Failure::Busy(format!("{host}: {reason}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// The first takes connections and says nothing, as a process that stands still; the second is a router's page.
+    #[tokio::test]
+    async fn who_is_no_living_node_holds_nobody_up_and_ends_nothing() {
+        let (frozen, router) =
+            (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let nodes = [&frozen, &router].map(|it| Address { host: "a".into(), at: it.local_addr().unwrap() });
+        let answers = async {
+            let mut open = Vec::new();
+            loop {
+                let (mut connection, _) = router.accept().await.unwrap();
+                connection.write_all(b"HTTP/1.0 200 OK\r\nServer: router\r\n\r\n").await.unwrap();
+                open.push(connection);
+            }
+        };
+        let options = Options::new("/live", "a", ("source".into(), "secret".into()), Vec::new()).unwrap();
+        let dialer = Dialer::new(options.into());
+        let failure = tokio::select! { dialed = dialer.clone().dial(nodes.into(), Station::default()) => dialed.err(), () = answers => None };
+        assert!(matches!(failure, Some(Failure::Nobody(_))), "{failure:?}");
+        assert_eq!(dialer.turn.load(Ordering::Relaxed), 1, "only who answers is asked");
     }
 }

@@ -1,6 +1,6 @@
 //! From an encoder's bytes to pieces, as fast as they play.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, Unplayable};
 use autoradio_process::pace::Pace;
@@ -9,6 +9,9 @@ use tokio::{
     sync::mpsc,
     time::{Instant, sleep},
 };
+
+/// About what it takes to end, and to begin with the next file.
+const FILE_AHEAD: Duration = Duration::from_millis(500);
 
 /// What an encoder says of its stream.
 #[derive(Clone, Debug, Default)]
@@ -44,6 +47,11 @@ impl Feed {
     pub(crate) fn new(station: Station, events: mpsc::Sender<Event>) -> Self {
         let (detector, pace) = (Detector::new(&station.content_type), Pace::new(Instant::now().into_std()));
         Self { station, detector, parser: None, pace, events }
+    }
+
+    /// For a file: what it is ahead at its end, the next one that is sent adds to.
+    pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
+        Self { pace: Pace::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(Station::default(), events) }
     }
 
     /// Takes the next bytes, and waits where they are ahead of time.

@@ -45,11 +45,12 @@ impl Input {
 
     /// Reads it to its end.
     pub(crate) async fn read(self, options: Arc<Options>, events: mpsc::Sender<Event>) -> Result<(), SendError> {
+        let kind = self.kind();
         let mut file = match self {
             Self::File(file) => File::from_std(file),
             Self::Listen(listener) => return inlet::serve(listener, &options, &events).await,
         };
-        let mut feed = Feed::new(Station::default(), events);
+        let mut feed = if kind == Kind::File { Feed::of_file(events) } else { Feed::new(Station::default(), events) };
         loop {
             let mut read = BytesMut::with_capacity(READ_BYTES);
             if file.read_buf(&mut read).await? == 0 {

@@ -38,8 +38,16 @@ pub async fn send(
 ) -> Result<(), SendError> {
     let (options, (events, fed)) = (Arc::new(options), mpsc::channel(EVENTS_MAX));
     let sending = sending::Sending::new(options.clone(), input.kind()).run(fed, status, stop);
+    let (waits_for_encoders, dialer) = (input.kind() == input::Kind::Encoders, dial::Dialer::new(options.clone()));
+    // A wrong password is to be known now, and not when the show begins.
+    let checking = async {
+        if waits_for_encoders {
+            dialer.check_login(nodes::look_up(dialer.options.clone()).await.unwrap_or_default()).await?;
+        }
+        std::future::pending().await
+    };
     // What was read before the input failed is still sent.
     let reading = async { Ok(stop.run_until_cancelled(input.read(options, events)).await) };
-    let (read, ()) = tokio::try_join!(reading, sending)?;
+    let (read, ()) = tokio::select! { ended = async { tokio::try_join!(reading, sending) } => ended, refused = checking => refused }?;
     read.unwrap_or(Ok(()))
 }

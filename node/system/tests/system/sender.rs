@@ -194,7 +194,7 @@ fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_pow
     let mut streams = Vec::new();
     for (encoding, ending) in formats().into_iter().filter(|(_, ending)| *ending != Encoding::Vorbis.ending()) {
         let (mount, log, made) = (format!("/{ending}"), format!("{ending}.log"), studio.join(format!("made.{ending}")));
-        let line = format!("{NOISE} -t 50 -ac 2 {encoding} - >{0} && SEND {0}", made.display());
+        let line = format!("{NOISE} -t 50 -ac 2 {encoding} - >{0} && cat {0} | SEND", made.display());
         streams.push((send(&cluster, &mount, &log, &line), mount, log, made));
     }
     let listen = |(_, mount, log, _): &(Job, String, String, _)| {

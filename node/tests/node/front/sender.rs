@@ -7,6 +7,7 @@ use autoradio_proto::admin::MountSettings;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
 use autoradio_watched::Watched;
 use base64::Engine;
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use rustls::pki_types::CertificateDer;
 use tokio::{
     io::AsyncWriteExt,
@@ -81,8 +82,18 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
     assert_eq!(studio.ask("PUT /other", &mounted.login).await.1, "404");
     let (mut encoder, _) = studio.ask("PUT /live", &mounted.login).await;
     encoder.write_all(&frames(0..10)).await.unwrap();
-    let (mut near, mut far) =
-        (line.accept().await.unwrap().0, TcpStream::connect(front(cluster.context(0))).await.unwrap());
+    let (first, mut carried) = (front(cluster.context(0)), FuturesUnordered::new());
+    let carry = async |mut near: TcpStream| {
+        tokio::io::copy_bidirectional(&mut near, &mut TcpStream::connect(first).await?).await
+    };
+    let carries = async {
+        loop {
+            tokio::select! {
+                near = line.accept() => carried.push(carry(near.unwrap().0)),
+                Some(_ended) = carried.next() => {}
+            }
+        }
+    };
     let listens = async {
         has_frames(cluster.context(2)).await;
         let (mut stream, head) = listener(cluster.context(2), "/live", "").await;
@@ -92,7 +103,7 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
     };
     let mut stream = tokio::select! {
         stream = listens => stream,
-        ended = tokio::io::copy_bidirectional(&mut near, &mut far) => panic!("{ended:?}"),
+        never = carries => never,
     };
     encoder.write_all(&frames(10..20)).await.unwrap();
     assert_eq!(studio.ask("GET /admin/metadata?mode=updinfo&mount=/live&song=Moved", &mounted.login).await.1, "200");
@@ -117,12 +128,11 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_another_try_would_not_change_ends_a_sender() {
+async fn what_another_try_would_not_change_ends_a_sender_before_any_encoder_comes() {
     let cluster = Cluster::start(1).await;
     let (to, wrong) = (front(cluster.context(0)).to_string(), Mounted { login: "Basic c291cmNlOndyb25n".into() });
     let ended = async || {
         let studio = Studio::start(&to, &wrong, Vec::new()).await;
-        studio.ask("PUT /live", &wrong.login).await.0.write_all(&frames(0..10)).await.unwrap();
         tokio::time::timeout(crate::support::LIMIT, studio.task).await.unwrap().unwrap()
     };
     assert!(matches!(ended().await, Err(SendError::NoMount(_))));
