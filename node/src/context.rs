@@ -5,6 +5,7 @@ use std::sync::Arc;
 use autoradio_air::{Reporter, onair::OnAir};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
+use autoradio_process::connection_limits::Fair;
 use autoradio_process::lasting::Lasting;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -64,6 +65,7 @@ impl Context {
             peers: peers.clone(),
             on_air: OnAir::default(),
             handover: Arc::default(),
+            listener_places: Fair::new(usize::try_from(config.air().max_clients).unwrap_or(usize::MAX)),
             hls: autoradio_air::HlsListeners::default(),
             transcoders: autoradio_air::Transcoders::default(),
             metrics: metrics.air.clone(),

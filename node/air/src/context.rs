@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
-use autoradio_process::{lasting::Lasting, open_files::Places};
+use autoradio_process::{connection_limits::Fair, lasting::Lasting, open_files::Places};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{HlsListeners, HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
@@ -68,6 +68,8 @@ pub struct Context {
     pub peers: Peers,
     /// The mount logs of this node.
     pub on_air: OnAir,
+    /// The places for listeners, of every kind.
+    pub listener_places: Fair,
     /// Who listens to them by HLS.
     pub hls: HlsListeners,
     /// Its listeners and sources, on their way to the next process.

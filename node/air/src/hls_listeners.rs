@@ -10,7 +10,6 @@ use std::{
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::hls::SEGMENT_S;
 use autoradio_policy::hls::{Seats, household_of};
-use autoradio_process::connection_limits::Share;
 use autoradio_proto::peer::{Fetch, ListenerInfo, ListenersReply};
 use tokio::time::Instant;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
@@ -36,8 +35,8 @@ pub struct HlsListeners(Arc<Mutex<Tables>>);
 #[derive(Default)]
 struct Tables {
     windows: BTreeMap<MountName, (Instant, Arc<Window>)>,
-    /// Households that were let in here, with their last request and their place.
-    admitted: HashMap<Key, (Instant, Share)>,
+    /// Households that were let in here, with their last request.
+    admitted: HashMap<Key, Instant>,
     kicked: HashMap<Key, Instant>,
     /// What was fetched here since those who count were told last.
     untold: Vec<(MountName, Fetch)>,
@@ -77,13 +76,16 @@ impl HlsListeners {
         self.lock().kicked.contains_key(&(mount.clone(), household))
     }
 
-    /// Whether a household was let in here lately; if so, it keeps its place.
+    /// Whether a household was let in here lately; if so, it stays let in.
     pub(crate) fn returns(&self, mount: &MountName, household: u64) -> bool {
-        self.lock().admitted.get_mut(&(mount.clone(), household)).map(|(last, _)| *last = Instant::now()).is_some()
+        self.lock().admitted.get_mut(&(mount.clone(), household)).map(|last| *last = Instant::now()).is_some()
     }
 
-    pub(crate) fn admit(&self, mount: &MountName, household: u64, place: Share) {
-        let _former = self.lock().admitted.insert((mount.clone(), household), (Instant::now(), place));
+    pub(crate) fn admit(&self, mount: &MountName, household: u64) {
+        let mut tables = self.lock();
+        if tables.admitted.len() < ENTRIES_MAX {
+            tables.admitted.insert((mount.clone(), household), Instant::now());
+        }
     }
 
     /// A segment was served.
@@ -98,12 +100,19 @@ impl HlsListeners {
         std::mem::take(&mut self.lock().untold)
     }
 
-    /// Takes in what a household fetched that this node counts. Of a new listener, `guards` makes what is kept until he has gone.
-    pub(crate) fn count(&self, mount: &MountName, fetch: Fetch, guards: impl FnOnce(IpAddr, &str) -> Box<dyn Send>) {
+    /// Takes in what a household fetched that this node counts. Of a new listener, `guards` makes what is kept until he has gone;
+    /// without them he is not counted.
+    pub(crate) fn count(
+        &self,
+        mount: &MountName,
+        fetch: Fetch,
+        guards: impl FnOnce(IpAddr, &str) -> Option<Box<dyn Send>>,
+    ) {
         let (Fetch { household, segment, ip, user_agent }, now) = (fetch, Instant::now());
         let Ok(ip) = ip.parse() else { return };
         let Some(key) = self.lock().newcomer((mount.clone(), household_of(household)), segment, now) else { return };
-        let counted = Counted { _guards: guards(ip, &user_agent), ip, user_agent, since: now, last_fetch: now };
+        let Some(_guards) = guards(ip, &user_agent) else { return };
+        let counted = Counted { _guards, ip, user_agent, since: now, last_fetch: now };
         let _former = self.lock().counted.insert(key, counted);
     }
 
@@ -147,7 +156,7 @@ impl HlsListeners {
 impl Tables {
     /// Takes note of a household's fetch; the listener whose it was, if he is to be counted from now on.
     fn newcomer(&mut self, household: Key, segment: u64, now: Instant) -> Option<Key> {
-        let is_full = self.counted.len() >= ENTRIES_MAX;
+        let is_full = self.counted.len().max(self.seats.len()) >= ENTRIES_MAX;
         if self.kicked.contains_key(&household) || (is_full && !self.seats.contains_key(&household)) {
             return None;
         }
@@ -158,7 +167,7 @@ impl Tables {
 
     fn sweep(&mut self, now: Instant, is_ours: impl Fn(u64) -> bool) -> Vec<Counted> {
         self.windows.retain(|_, (used, _)| now < *used + WINDOW_IDLE_MAX);
-        self.admitted.retain(|_, (last, _)| now < *last + GONE_AFTER);
+        self.admitted.retain(|_, last| now < *last + GONE_AFTER);
         self.kicked.retain(|_, at| now < *at + KICKED_FOR);
         let stays = |(mount, id): &Key, it: &Counted| {
             let household = household_of(*id);

@@ -149,9 +149,7 @@ impl Admin for AdminService {
             }
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
-            if settings.hls_aac.is_some() || !settings.variants.is_empty() {
-                hls::check(&context.raft.catalog(), &name, mount)?;
-            }
+            hls::check(&context.raft.catalog(), &name, mount)?;
             if settings.relay.is_some() {
                 relay::check_relay(&view_now(&context).catalog, mount)?;
             }

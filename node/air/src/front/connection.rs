@@ -51,7 +51,6 @@ struct Inner {
     claims: Claims,
     auth: Auth,
     pages: axum::Router,
-    listeners: Fair,
     full: Seldom,
     titles: metadata::Pending,
     redirects: Redirects,
@@ -61,14 +60,12 @@ struct Inner {
 impl Front {
     pub(super) fn new(claims: Claims, pages: axum::Router, redirects: Redirects) -> Self {
         let context = claims.context();
-        let listeners = Fair::new(usize::try_from(context.config.max_clients).unwrap_or(usize::MAX));
         let auth = Auth::start(context);
         Self {
             inner: Arc::new(Inner {
                 claims,
                 auth,
                 pages,
-                listeners,
                 full: Seldom::default(),
                 titles: metadata::Pending::default(),
                 redirects,
@@ -102,7 +99,7 @@ impl Front {
 
     /// The places for listeners.
     pub(super) fn listeners(&self) -> &Fair {
-        &self.inner.listeners
+        &self.context().listener_places
     }
 
     /// The view with those listeners that were sent to other nodes and are not in their reports yet.

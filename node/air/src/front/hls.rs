@@ -9,6 +9,7 @@ use autoradio_media::{
 };
 use autoradio_policy::{
     answer::{Refuse, head_of_file},
+    fitness::is_alive,
     hls::{Resource, folder_uri, household, sound_of, variant_uri},
 };
 use autoradio_proto::peer::Fetch;
@@ -59,12 +60,14 @@ pub(super) async fn serve(
     let answer = head_of_file(&date::now(), content_type, Some(body.len()));
     if head.method == "HEAD" {
         body.clear();
-    } else if let Resource::Segment(segment) = resource {
+    }
+    let _at_work = request.guest.work();
+    request.answer(&[&answer[..], &body].concat()).await?;
+    if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         ctx.metrics.sent_bytes_total.inc_by(body.len() as u64);
         ctx.hls.fetched(&mount, Fetch { household, segment, ip: ip.to_canonical().to_string(), user_agent });
     }
-    let _at_work = request.guest.work();
-    request.answer(&[&answer[..], &body].concat()).await
+    Ok(())
 }
 
 /// Who listens already, here or at another node, is refused only where he was kicked or the mount has ended.
@@ -84,12 +87,14 @@ async fn admit(
     if ctx.hls.returns(mount, household) {
         return Ok(());
     }
-    if let Err(full) = check_mount(ctx, settings, mount)
+    // He keeps no place here, but where he is counted.
+    let has_room = || front.listeners().take(request.from.ip()).map(drop).map_err(refusal_for);
+    if let Err(full) = check_mount(ctx, settings, mount).and_then(|()| has_room())
         && !is_counted(ctx, mount, household).await
     {
         return Err(full);
     }
-    ctx.hls.admit(mount, household, front.listeners().take(request.from.ip()).map_err(refusal_for)?);
+    ctx.hls.admit(mount, household);
     Ok(())
 }
 
@@ -138,7 +143,11 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
         if listed.len() >= SEGMENTS_MIN && is_current(ctx, &window) {
             return Ok(listed);
         }
-        if live.live() && live.with_log(Track::of).and_then(|track| extension(track.codec)).is_none() {
+        if live.live()
+            && live.with_log(|log| {
+                log.join_point(0).is_some() && Track::of(log).and_then(|track| extension(track.codec)).is_none()
+            })
+        {
             let mount = live.name();
             let why = format!(
                 "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {mount} --hls-aac transcodes it"
@@ -182,7 +191,11 @@ async fn held(
 /// Whether this node's log has come as far as the others', give or take what is on its way. One that was not copied for a while has not.
 fn is_current(ctx: &Context, window: &Window) -> bool {
     let (live, view) = (window.live(), ctx.view.now());
-    let mut elsewhere = view.loads.values().filter_map(|heard| heard.load.mounts.get(live.name()));
+    let mut elsewhere = view
+        .loads
+        .iter()
+        .filter(|(id, _)| is_alive(&view, **id))
+        .filter_map(|(_, heard)| heard.load.mounts.get(live.name()));
     let newest = live.newest().map(|newest| (newest.epoch, newest.seq));
     !live.catching_up() && (live.live() || elsewhere.all(|log| Some((log.epoch, log.seq)) <= newest))
 }

@@ -76,13 +76,19 @@ pub(super) async fn serve(front: Front, mut request: Request, mount: MountName) 
     }
     let catalog = ctx.raft.catalog();
     let (live, _listening) = (ctx.on_air.open(&mount, &catalog), ctx.on_air.listen(&mount, &catalog));
+    let is_known = |after: &Position| after.epoch <= ctx.raft.catalog().revision.unsigned_abs();
+    if after.is_some_and(|after| !is_known(&after)) {
+        front.catch_up().await;
+    }
+    // Epochs are revisions: one that is yet to come is of a cluster that was there before this one.
+    let after = after.filter(is_known);
     let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
     let reader = match join(ctx, &live, after, packed).await {
         Ok(reader) if request.guest.stay() => reader,
         Ok(_) => return Ok(()),
         Err(refuse) => return request.refuse(&refuse).await,
     };
-    let nodes = playlist::urls_for(ctx, &request.client, &mount);
+    let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
     let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None);
     unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
@@ -119,7 +125,7 @@ async fn join(
         let has_next = after.is_some_and(|after| live.newest() >= Some(after));
         let is_current = !live.catching_up() && (live.live() || !may_be_old(ctx, live.name()));
         if has_next || is_current || began.elapsed() >= CURRENT_LIMIT {
-            if live.live() && live.with_log(Track::of).is_none() {
+            if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
                 return Err(Refuse::Other(
                     415,
                     "only sound in MP3, AAC, Opus, Vorbis or FLAC is numbered; ask without after=".into(),

@@ -51,6 +51,14 @@ pub(super) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec
     base.map_or(urls, |base| vec![base + &url_path(mount)])
 }
 
+/// The same for who listens here already, and goes on when this node dies.
+pub(super) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
+    let (view, mut urls) = (ctx.view.now(), urls_for(ctx, client, mount));
+    let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client.is_secure));
+    urls.sort_by_key(|url| Some(url) == own.as_ref());
+    urls
+}
+
 /// Who came by HTTPS is never sent to HTTP: browsers would refuse it.
 fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: bool) -> Option<String> {
     if !is_secure {

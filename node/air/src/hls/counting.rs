@@ -51,8 +51,10 @@ pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     let catalog = ctx.raft.catalog();
     for fetch in fetches.into_iter().filter(|_| catalog.mounts.contains_key(mount)) {
         ctx.hls.count(mount, fetch, |ip, user_agent| {
+            // A request costs less than a connection: one address must not have more listeners by it.
+            let place = ctx.listener_places.take(ip).ok()?;
             let visit = Visit::of_many_requests(&ctx.reporter, ip, user_agent).listens(mount, false);
-            Box::new((ctx.on_air.listen(mount, &catalog), Counted::new(&ctx.metrics), visit))
+            Some(Box::new((place, ctx.on_air.listen(mount, &catalog), Counted::new(&ctx.metrics), visit)))
         });
     }
 }

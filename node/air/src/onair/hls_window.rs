@@ -74,8 +74,11 @@ impl Made {
     fn follow(&mut self, log: &MountLog, now: Instant) {
         // A dead origin's last one is cut anew where the next origin did not have its end.
         let is_recut = |number: u64, end: Position| log.mark(number + 1).is_some_and(|next| next.frame != end);
-        self.segments.retain(|number, (_, it)| !log.is_past(it.mark.frame) && !is_recut(*number, it.end));
-        for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| !log.is_past(mark.frame)) {
+        // Where the numbers jump, the mount was off the air: nobody starts before that.
+        let mut steps = log.marks().rev().zip(log.marks().rev().skip(1));
+        let first = steps.find(|(mark, before)| mark.number != before.number + 1).map_or(0, |(mark, _)| mark.number);
+        self.segments.retain(|number, (_, it)| *number >= first && !is_recut(*number, it.end));
+        for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| mark.number >= first) {
             if !self.segments.contains_key(&mark.number) {
                 self.segments.extend(Segment::of(log, mark.number).map(|segment| (mark.number, (now, segment))));
             }

@@ -25,9 +25,10 @@ pub struct Segmenter {
 }
 
 impl Segmenter {
-    /// For frames of this type that follow what `log` holds. Where that has no timeline, one begins at `start_s`.
+    /// For frames of this type that follow what `log` holds. Where that has no timeline, or the mount `was_off_air` since, one
+    /// begins at `start_s`.
     #[must_use]
-    pub fn new(log: &MountLog, content_type: &str, start_s: u64) -> Self {
+    pub fn new(log: &MountLog, content_type: &str, start_s: u64, was_off_air: bool) -> Self {
         let mut it = Self {
             container: Container::of_mime(content_type),
             demuxer: log.newest().map(|newest| Demuxer::at(log, newest)).unwrap_or_default(),
@@ -36,14 +37,13 @@ impl Segmenter {
             discontinuity: 0,
             title: log.title().unwrap_or_default(),
         };
-        if let Some(mark) = log.marks().next_back()
-            && let Some((track, packets)) = log.packets_between(mark, None)
-        {
+        let Some(mark) = log.marks().next_back() else { return it };
+        if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| !was_off_air) {
             it.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
             (it.open, it.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
-        } else if let Some(mark) = log.marks().next_back() {
-            // Frames of the open segment are missing here: nobody must take what follows for its rest.
-            it.time_flicks = mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS);
+        } else {
+            // Also where frames of the open segment are missing here: nobody must take what follows for its rest.
+            it.time_flicks = it.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
             it.discontinuity = mark.discontinuity.saturating_add(1);
         }
         it

@@ -22,7 +22,7 @@ fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
 /// What an origin does with a source.
 fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
     let (mut splicer, mut segmenter) =
-        (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S));
+        (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S, false));
     log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
     let mut frames: Vec<_> = (!title.is_empty()).then(|| splicer.title_without_chain(title)).into_iter().collect();
     frames.extend(cuts.into_iter().flat_map(|cut| splicer.push(cut)));
@@ -129,6 +129,16 @@ fn frames_that_the_next_origin_never_had_are_in_no_segment() {
     copy(&next, &mut follower, |position| position.epoch == 2);
     assert_eq!(segments(&next).len(), 2);
     assert_eq!(segments(&follower), segments(&next));
+}
+
+#[test]
+fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
+    let mut log = empty();
+    send(&mut log, 1, "audio/mpeg", "", mp3(0..200, true));
+    let frame = log.frames().next().cloned().unwrap();
+    let first =
+        |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame))[0].number;
+    assert_eq!([first(10 * START_S), first(0)], [1_000, 103]);
 }
 
 #[test]

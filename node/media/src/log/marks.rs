@@ -34,7 +34,7 @@ impl MountLog {
 
     /// Whether what is here ended long before the sound that is on air began.
     #[must_use]
-    pub fn is_past(&self, position: Position) -> bool {
+    pub(crate) fn is_past(&self, position: Position) -> bool {
         position.epoch < self.joins_from
     }
 

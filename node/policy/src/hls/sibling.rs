@@ -36,7 +36,11 @@ pub fn sound_of(catalog: &Catalog, mount: &MountName) -> MountName {
 /// # Errors
 /// What is wrong, and what would be right.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
-    if let Some(unknown) = mount.variants.iter().find(|it| *it == name || !catalog.mounts.contains_key(*it)) {
+    // One that was deleted since it was named is left out of the playlist, and stops no other change.
+    let was_named = |variant| catalog.mounts.get(name).is_some_and(|before| before.variants.contains(variant));
+    if let Some(unknown) =
+        mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
+    {
         return Err(format!(
             "variants are other mounts of the same programme, and {unknown} is none; radioctl create-transcoding-mount makes one"
         ));
@@ -46,6 +50,9 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
     }
     if mount.transcode.is_some() {
         return Err("a mount that is transcoded is not transcoded again: give --hls-aac to its source".into());
+    }
+    if mount.relay.as_ref().is_some_and(|relay| relay.on_demand) {
+        return Err("what is fetched only while somebody listens cannot be transcoded: leave --relay-on-demand or --hls-aac out".into());
     }
     let sibling = sibling_name(name)?;
     match catalog.mounts.get(&sibling) {

@@ -67,3 +67,11 @@ fn a_sibling_comes_and_goes_with_the_wish_for_it() {
     catalog.mounts.insert(sibling.clone(), Mount::default().into());
     assert!(sibling_changes(&catalog).is_empty() && check(&catalog, &live, &wants).is_err());
 }
+
+#[test]
+fn a_variant_has_to_be_there_when_it_is_named_and_no_longer() {
+    let (mut catalog, high) = (Catalog::default(), Mount { variants: vec![name("/low")], ..Mount::default() });
+    assert!(check(&catalog, &name("/high"), &high).is_err());
+    catalog.mounts.insert(name("/high"), high.clone().into());
+    assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
+}

@@ -92,7 +92,7 @@ class Player extends HTMLElement {
     this.stop();
     if (!this.getAttribute("mount")) return;
     const playing = this.#playing = new AbortController();
-    const onTitle = (title, cover, atS) => (this.#coming ??= []).push({ title, cover, atS });
+    const onTitle = (title, cover, atS) => title === null ? this.#coming = null : (this.#coming ??= []).push({ title, cover, atS });
     keepPlaying(this.audio, SERVER + this.#path(), onTitle, playing.signal).catch(() => this.#playing === playing && this.stop());
     navigator.mediaSession?.setActionHandler("play", () => this.play());
     this.#draw();
@@ -107,13 +107,17 @@ class Player extends HTMLElement {
     this.#draw();
   }
 
+  #isHeard() {
+    return this.audio.readyState > HTMLMediaElement.HAVE_CURRENT_DATA;
+  }
+
   #path() {
     return ("/" + this.getAttribute("mount").replace(/^\//, "")).split("/").map(encodeURIComponent).join("/");
   }
 
   // What is on air, as Icecast's status has it.
   async #ask() {
-    if (!this.getAttribute("mount") || document.hidden || (this.#coming && this.#now.isOnAir)) return;
+    if (!this.getAttribute("mount") || document.hidden || (this.#coming && this.#now.isOnAir && this.#isHeard())) return;
     const path = decodeURIComponent(this.#path());
     const status = await fetch(SERVER + "/status-json.xsl", { credentials: "omit", signal: AbortSignal.timeout?.(TITLE_EVERY_MS) })
       .then(answer => answer.json()).catch(() => null);
@@ -129,8 +133,7 @@ class Player extends HTMLElement {
     const word = key => this.getAttribute("label-" + key) ?? WORDS[key];
     // What is written again is read out again.
     const write = (part, text) => part.textContent !== text && (part.textContent = text, true);
-    const isHeard = this.audio.readyState > HTMLMediaElement.HAVE_CURRENT_DATA;
-    const is = this.#playing ? (isHeard ? "live" : now.isOnAir === false ? "off" : "connecting") : { true: "live", false: "off" }[now.isOnAir];
+    const is = this.#playing ? (this.#isHeard() ? "live" : now.isOnAir === false ? "off" : "connecting") : { true: "live", false: "off" }[now.isOnAir];
     write(name, this.getAttribute("name") ?? now.name ?? this.getAttribute("mount") ?? "");
     write(state, is ? word(is) : "");
     state.classList.toggle("live", is === "live");

@@ -29,7 +29,7 @@ const backOff = failures => Math.min(RETRY_MS[0] * 2 ** failures, RETRY_MS[1]) *
 async function* records(url, quietMs, signal) {
   const own = new AbortController(), abort = () => own.abort();
   const inTime = async promise => {
-    const timer = setTimeout(abort, quietMs);
+    const timer = setTimeout(abort, quietMs());
     try { return await promise; } finally { clearTimeout(timer); }
   };
   signal.addEventListener("abort", abort);
@@ -66,11 +66,11 @@ async function* records(url, quietMs, signal) {
 async function* pieces(home, packed, signal) {
   let nodes = [home], after = "now", failures = 0;
   while (!signal.aborted) {
-    const node = nodes[0], quietMs = Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
+    const node = nodes[0], quietMs = () => Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
     try {
       for await (const record of records(`${node}?after=${after}&packed=${packed}`, quietMs, signal)) {
         if (record.end) throw new Kicked();
-        // The name of all nodes comes last: the browser may remember a dead one's address for it.
+        // The answering node is the last of these, and the name of all comes after it: the browser may remember its address.
         if (record.nodes) nodes = [...new Set([node, ...record.nodes, home])];
         if (!record.after) continue;
         [after, failures] = [record.after, 0];

@@ -76,10 +76,12 @@ async function playHls(audio, home, _onTitle, signal) {
 
 const playPlain = (audio, home, _onTitle, signal) => playUrl(audio, `${home}?at=${Date.now()}`, signal);
 
-// Plays the mount at `home` in the best way that works, and begins anew when that breaks. Throws `Kicked`, and what `play()` refuses.
+// Plays the mount at `home` in the best way that works, and begins anew when that breaks: then `onTitle` gets null.
+// Throws `Kicked`, and what `play()` refuses.
 async function keepPlaying(audio, home, onTitle, signal) {
   const ways = [playNumbered, playHls, playPlain];
   for (let way = 0, failures = 0; !signal.aborted; ) {
+    onTitle(null);
     const began = Date.now(), playing = ways[way](audio, home, onTitle, signal);
     // At once, while the click still counts.
     const refused = new Promise((_, reject) => {

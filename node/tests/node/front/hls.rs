@@ -1,11 +1,7 @@
-//! HLS and the numbered stream, asked for at one node after the other.
+//! HLS and the numbered stream, asked for at one node after the other. Frames play 26 ms: a node takes ten seconds of them at
+//! once, and the rest as they play.
 
-use super::*;
-
-/// Frames of 26 ms, each with its number in it. A node takes ten seconds of them at once, and the rest as they play.
-fn frames(numbers: std::ops::Range<u32>) -> Vec<u8> {
-    numbers.flat_map(|number| mp3(&format!("<{number}>"))).collect()
-}
+use super::{sender::frames, *};
 
 fn numbers(body: &str) -> Vec<u32> {
     body.split('<').filter_map(|part| part.split_once('>')?.0.parse().ok()).collect()
@@ -67,6 +63,8 @@ async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waite
     let (mut page, _) = listener(cluster.context(other), &format!("/a/live?after={after}"), "").await;
     let heard = read_to(&mut page, "<699>").await;
     assert!(heard.contains("audio/mp4") && numbers(&heard).into_iter().eq(480..700), "at the very next frame");
+    let (mut page, _) = listener(cluster.context(other), "/a/live?after=99999.0", "").await;
+    assert!(read_to(&mut page, "<699>").await.ends_with("<699>"), "a place in another cluster's stream is now");
     for (target, status) in [("/a/live.hls/1.mp3", " 404 "), ("/b.m3u8", " 404 "), ("/a/live?after=7", " 400 ")] {
         assert!(get(cluster.context(one), target, "a").await.0.contains(status), "{target}");
     }
@@ -122,5 +120,22 @@ async fn variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount(
     assert!(stranger.contains(" 401 "), "{stranger}");
     admin(context).await.delete_mount(DeleteMountRequest { name: "/b.ogg".into() }).await.unwrap();
     eventually("it is deleted", async || (!has_sibling()).then_some(())).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there_are_places() {
+    let cluster = Cluster::start_with(1, |_, config| config.max_clients = 5).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&frames(0..470)).await.unwrap();
+    let segment = format!("/live.hls/{}.mp3", first_listed(context, "/live", "a").await);
+    for _ in 0..20 {
+        assert!(get(context, &segment, "a").await.0.contains(" 200 "));
+    }
+    page_says(context, &mounted, "/admin/stats", "<listeners>5</listeners>").await;
+    assert!(get(context, &segment, "b").await.0.contains(" 503 "));
+    assert_eq!(context.metrics.air.listeners.get(), 5);
     cluster.shutdown().await;
 }
