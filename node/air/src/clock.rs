@@ -39,6 +39,7 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
     // Not the view's, which is older: a mount that a source or listener was let in to must not look deleted.
     let (now, catalog) = (Instant::now(), ctx.raft.catalog());
     let hold = ctx.view.now().settings.hold;
+    let mut is_news = false;
     for live in ctx.on_air.all() {
         let name = live.name();
         let known = live.is_in(&catalog);
@@ -49,6 +50,7 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
         if !known {
             live.end();
+            is_news = true;
             ctx.on_air.remove(&live);
         }
         if !known || (idle && ctx.on_air.remove_unused(&live)) {
@@ -59,7 +61,11 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
         let next = due.entry(name.clone()).or_insert(now);
         if *next <= now {
             live.seal();
+            is_news |= live.listeners() > 0;
             *next = (*next + SEAL_EVERY).max(now + SEAL_EVERY / 2);
         }
+    }
+    if is_news {
+        ctx.on_air.tell_sealed();
     }
 }

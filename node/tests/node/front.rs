@@ -24,6 +24,7 @@ mod players;
 mod relay;
 mod reporting;
 mod sender;
+mod short;
 
 /// A mount that was created, and how to log in there.
 struct Mounted {
@@ -158,7 +159,7 @@ async fn each_refusal_has_its_status() {
         assert_eq!(answer.split(' ').nth(1), Some(status), "{request}\n{answer}");
     }
     eventually("the node has said that it is ready", async || {
-        let answer = ask(context, "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await;
+        let answer = ask(context, "GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n").await;
         answer.starts_with("HTTP/1.1 200 ").then_some(())
     })
     .await;
@@ -277,12 +278,12 @@ async fn a_playlist_names_the_nodes() {
     create(cluster.context(0), "/live.mp3", MountSettings::default()).await;
     let context = cluster.context(1);
     eventually("it has heard that all are well", async || {
-        let answer = ask(context, "GET /live.mp3.m3u HTTP/1.1\r\nHost: a\r\n\r\n").await;
+        let answer = ask(context, "GET /live.mp3.m3u HTTP/1.0\r\nHost: a\r\n\r\n").await;
         cluster.running().all(|other| answer.contains(&front(other).to_string())).then_some(())
     })
     .await;
     for kind in ["m3u", "pls", "xspf"] {
-        let answer = ask(context, &format!("GET /live.mp3.{kind} HTTP/1.1\r\nHost: a\r\n\r\n")).await;
+        let answer = ask(context, &format!("GET /live.mp3.{kind} HTTP/1.0\r\nHost: a\r\n\r\n")).await;
         assert!(answer.starts_with("HTTP/1.0 200 OK\r\n"), "{answer}");
         for other in cluster.running() {
             let url = format!("http://{}/live.mp3", front(other));

@@ -36,6 +36,9 @@ pub(super) fn door(places: &Places) -> ConnectionLimits {
 /// listener, and one that stopped reading would not be noticed for minutes.
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 
+/// As many wait to be accepted as the system allows (`net.core.somaxconn`): who finds no room tries again only a second later.
+const BACKLOG: i32 = i32::MAX;
+
 /// Accepts until the node stops.
 pub(super) async fn accept(
     front: Front,
@@ -44,6 +47,10 @@ pub(super) async fn accept(
     tls: Option<Arc<ServerConfig>>,
 ) {
     let (stop, mut accepting) = (front.context().stop.clone(), Accepting::new("sources and listeners"));
+    let port = SockRef::from(listener);
+    if let Err(error) = port.listen(BACKLOG).and_then(|()| prepare(&port)) {
+        tracing::warn!(%error, "a port's options cannot be set, so that a crowd is let in more slowly");
+    }
     let handover = &front.context().handover;
     // HTTP/2's streams take no descriptors: at one door a listener would count twice.
     let streams = self::door(&front.context().config.places);
@@ -73,7 +80,7 @@ pub(super) async fn accept(
                 continue;
             }
         };
-        if let Err(error) = prepare(&stream) {
+        if let Err(error) = prepare_unless_inherited(&stream) {
             tracing::debug!(%error, "the connection ended as it began");
             continue;
         }
@@ -109,10 +116,37 @@ fn spawn(front: &Front, from: SocketAddr, guest: Arc<Guest>, served: Pin<Box<dyn
     });
 }
 
-fn prepare(stream: &TcpStream) -> std::io::Result<()> {
-    stream.set_nodelay(true)?;
-    let socket = SockRef::from(stream);
+/// A connection has the options that its port had when it came: only those that waited for this process lack them.
+fn prepare_unless_inherited(stream: &TcpStream) -> std::io::Result<()> {
+    if stream.nodelay()? { Ok(()) } else { prepare(&SockRef::from(stream)) }
+}
+
+fn prepare(socket: &SockRef<'_>) -> std::io::Result<()> {
     socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE_AFTER).with_interval(KEEP_ALIVE_EVERY))?;
-    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))
+    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))?;
+    // Last: who has this has all.
+    socket.set_tcp_nodelay(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_has_its_options_whether_it_came_before_the_port_had_them_or_after() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _before = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        prepare(&SockRef::from(&listener)).unwrap();
+        let _after = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let options = |socket: SockRef<'_>| {
+            let keep_alive = (socket.keepalive(), socket.tcp_keepalive_time(), socket.tcp_keepalive_interval());
+            format!("{keep_alive:?} {:?} {:?}", socket.send_buffer_size(), socket.tcp_user_timeout())
+        };
+        for _ in 0..2 {
+            let (stream, _) = listener.accept().await.unwrap();
+            prepare_unless_inherited(&stream).unwrap();
+            assert_eq!(options(SockRef::from(&stream)), options(SockRef::from(&listener)));
+        }
+    }
 }

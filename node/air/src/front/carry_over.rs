@@ -1,9 +1,9 @@
 //! Connections that outlive their process: parked by one, resumed by the next.
 
-use std::{collections::BTreeMap, io, os::fd::OwnedFd, sync::Arc};
+use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc};
 
 use autoradio_machine::MountName;
-use autoradio_process::connection_limits::ConnectionLimits;
+use autoradio_process::connection_limits::{ConnectionLimits, Guest};
 use serde::Serialize;
 use tokio::net::TcpStream;
 
@@ -67,20 +67,37 @@ fn resume_one(
     let socket = std::net::TcpStream::from(socket);
     socket.set_nonblocking(true)?;
     let (from, stream) = (socket.peer_addr()?, Transport::Plain(TcpStream::from_std(socket)?));
-    let served: Served = match connection.role {
-        Role::Listener => listener::resume(front.clone(), live, stream, decode(&connection.state)?),
-        Role::Source => Box::pin(source::resume(front.clone(), live.clone(), stream, decode(&connection.state)?)),
-    };
-    let ctx = front.context();
+    let (ctx, front) = (front.context(), front.clone());
+    match connection.role {
+        Role::Listener => spawn(ctx, door, from, listener::resume(front, live, stream, decode(&connection.state)?)),
+        Role::Source => {
+            let served = source::resume(front, live.clone(), stream, decode(&connection.state)?);
+            spawn(ctx, door, from, |guest| {
+                Box::pin(async move {
+                    let _place = guest;
+                    served.await
+                })
+            });
+        }
+    }
+    Ok(())
+}
+
+fn spawn(
+    ctx: &Context,
+    door: &ConnectionLimits,
+    from: SocketAddr,
+    serve: impl FnOnce(Option<Guest>) -> Served + Send + 'static,
+) {
     let (door, stop, request) = (door.clone(), ctx.stop.clone(), ctx.handover.request());
     ctx.tasks.spawn(async move {
+        let _request = request;
         // Who was let in stays, also where there are fewer places now.
-        let _place = (request, door.enter(Some(from.ip())).await.ok().filter(|guest| guest.stay()));
-        if let Some(Err(error)) = stop.run_until_cancelled(served).await {
+        let guest = door.enter(Some(from.ip())).await.ok().filter(Guest::stay);
+        if let Some(Err(error)) = stop.run_until_cancelled(serve(guest)).await {
             tracing::debug!(%from, %error, "connection ended");
         }
     });
-    Ok(())
 }
 
 #[cfg(test)]

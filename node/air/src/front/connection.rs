@@ -19,25 +19,22 @@ use autoradio_policy::{
 };
 use autoradio_process::connection_limits::{Fair, Guest, Seldom};
 use bytes::{Buf, BytesMut};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    time::timeout,
-};
+use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::{
     FrontError,
     auth::{Auth, Sender},
-    date, hls, icecast_login, listener, metadata, numbered, pages, playlist,
+    date, hls, icecast_login, listener, metadata, numbered, pages,
     redirect::{self, Redirects},
-    source,
+    short, source,
     transport::Transport,
 };
 use crate::{context::Context, origin::Claims, report::Visit};
 
 /// How long a client may take over its head; encoders on bad lines take a few seconds.
 const HEAD_LIMIT: Duration = Duration::from_secs(15);
-/// How long a short answer may take to be taken.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+/// Room for a head at first: most are shorter.
+const HEAD_BYTES: usize = 1024;
 /// A mount or source that is not known here may have come a moment ago to another node: how long that is waited for.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
 
@@ -51,6 +48,7 @@ struct Inner {
     claims: Claims,
     auth: Auth,
     pages: axum::Router,
+    fanout: listener::Fanout,
     full: Seldom,
     titles: metadata::Pending,
     redirects: Redirects,
@@ -66,6 +64,7 @@ impl Front {
                 claims,
                 auth,
                 pages,
+                fanout: listener::Fanout::default(),
                 full: Seldom::default(),
                 titles: metadata::Pending::default(),
                 redirects,
@@ -100,6 +99,11 @@ impl Front {
     /// The places for listeners.
     pub(super) fn listeners(&self) -> &Fair {
         &self.context().listener_places
+    }
+
+    /// The loops that write to listeners.
+    pub(super) fn fanout(&self) -> &listener::Fanout {
+        &self.inner.fanout
     }
 
     /// The view with those listeners that were sent to other nodes and are not in their reports yet.
@@ -175,7 +179,8 @@ impl Request {
     /// Writes a whole short answer and ends the connection.
     pub(super) async fn answer(mut self, bytes: &[u8]) -> Result<(), FrontError> {
         self.visit.answered_with(bytes);
-        answer(&mut self.stream, bytes).await
+        let may_send_more = !short::is_whole(&self.head) || !self.rest.is_empty();
+        short::write_last(&mut self.stream, bytes, may_send_more).await
     }
 
     /// Refuses.
@@ -185,70 +190,93 @@ impl Request {
     }
 }
 
-/// Writes a whole short answer and ends the connection.
+/// Writes a whole short answer to who may still be sending, and ends the connection.
 pub(super) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
-    let written = async {
-        stream.write_all(bytes).await?;
-        stream.shutdown().await?;
-        // Closing with unread bytes resets the connection, and the client may never see the answer. What a source
-        // sends without waiting is read over for a moment.
-        // Not in the future itself, which is as large as the largest thing that any connection may do.
-        let mut over = vec![0; 1024];
-        for _ in 0..64 {
-            if stream.read(&mut over).await? == 0 {
-                break;
-            }
-        }
-        Ok::<(), std::io::Error>(())
-    };
-    timeout(ANSWER_LIMIT, written)
-        .await
-        .map_err(|_| FrontError::Slow { what: "taking the answer" })?
-        .map_err(Into::into)
+    short::write_last(stream, bytes, true).await
 }
 
 /// Serves a connection.
-pub(super) async fn serve(front: Front, mut stream: Transport, mut client: Box<Client>, guest: Arc<Guest>) {
+pub(super) async fn serve(front: Front, stream: Transport, client: Box<Client>, guest: Arc<Guest>) {
     let from = client.address;
-    // Within TLS it is the client who speaks, not the proxy.
-    let proxied =
-        (!client.is_secure && is_trusted(&front.context().config.trusted_proxies, from.ip())).then_some(&mut *client);
-    let served = match timeout(HEAD_LIMIT, read_head(&mut stream, proxied)).await {
-        // Idle ones end here without a word, as do port scanners.
-        Err(_) => Err(FrontError::Slow { what: "sending the head" }),
-        Ok(Err(error)) => Err(error),
-        Ok(Ok(Head::Gone)) => return,
-        Ok(Ok(Head::Bad { status, reason })) => {
-            let bytes = refusal(&Refuse::Other(status, reason.to_owned()), &date::now(), true);
-            Box::pin(answer(&mut stream, &bytes)).await
-        }
-        Ok(Ok(Head::Whole { head, whole, body_offset })) => {
-            dispatch(front, stream, (*client, guest), *head, whole, body_offset).await
-        }
+    // What reading heads needs must not be kept for as long as somebody listens.
+    let opened = Box::pin(open(front, stream, *client, guest)).await;
+    let served = match opened {
+        Ok(Some(served)) => served.await,
+        Ok(None) => Ok(()),
+        Err(error) => Err(error),
     };
     if let Err(error) = served {
         tracing::debug!(%from, %error, "connection ended");
     }
 }
 
+/// Gives short answers, until the connection ends or a request comes that takes it for itself.
+async fn open(
+    front: Front,
+    mut stream: Transport,
+    mut peer: Client,
+    mut guest: Arc<Guest>,
+) -> Result<Option<Served>, FrontError> {
+    let (ctx, mut read) = (front.context(), BytesMut::new());
+    for number in 1..=short::REQUESTS_MAX {
+        read.reserve(HEAD_BYTES);
+        if number > 1 && read.is_empty() && !short::another_comes(ctx, &mut stream, &mut read).await? {
+            break;
+        }
+        // Within TLS it is the client who speaks, not the proxy.
+        let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
+        let head = timeout(HEAD_LIMIT, read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer))).await;
+        // Idle ones end here without a word, as do port scanners.
+        let (mut head, body_offset) = match head.map_err(|_| FrontError::Slow { what: "sending the head" })?? {
+            Head::Whole { head, body_offset } => (head, body_offset),
+            Head::Gone => break,
+            Head::Bad { status, reason } => {
+                let bytes = refusal(&Refuse::Other(status, reason.to_owned()), &date::now(), true);
+                answer(&mut stream, &bytes).await?;
+                break;
+            }
+        };
+        let route = route(&front, &mut head, &read);
+        let client = peer.clone().with_head(&head, &ctx.config.trusted_proxies);
+        let visit = Visit::begin(&ctx.reporter, client.address.ip(), &head);
+        let rest = read.split_off(body_offset);
+        let mut request = Request { stream, from: client.address, client, guest, head, rest, visit };
+        let Some(answer) = short::answer(&front, &request, &route).await? else {
+            return Ok(Some(dispatch(front, request, route, read)));
+        };
+        if number == short::REQUESTS_MAX || !short::is_kept(ctx, &request) {
+            request.answer(&answer).await?;
+            break;
+        }
+        short::write_kept(&mut request, answer).await?;
+        (stream, guest, read) = (request.stream, request.guest, request.rest);
+    }
+    Ok(None)
+}
+
 enum Head {
-    Whole { head: Box<RequestHead>, whole: BytesMut, body_offset: usize },
+    Whole { head: RequestHead, body_offset: usize },
     Bad { status: u16, reason: &'static str },
     Gone,
 }
 
-/// `proxied` becomes the client that a trusted proxy names before the head, if it does.
-async fn read_head(stream: &mut Transport, mut proxied: Option<&mut Client>) -> Result<Head, FrontError> {
-    let mut whole = BytesMut::with_capacity(1024);
+/// Reads until `whole` begins with a head. `proxied` becomes the client that a trusted proxy names before it, if it does.
+async fn read_head(
+    stream: &mut Transport,
+    whole: &mut BytesMut,
+    mut proxied: Option<&mut Client>,
+) -> Result<Head, FrontError> {
+    // On a kept connection it may be there already.
+    let mut needs_more = whole.is_empty();
     loop {
         if whole.capacity() == whole.len() {
             whole.reserve(MAX_HEAD_BYTES - whole.len().min(MAX_HEAD_BYTES) + 1);
         }
-        if stream.read_buf(&mut whole).await? == 0 {
+        if std::mem::replace(&mut needs_more, true) && stream.read_buf(whole).await? == 0 {
             return Ok(Head::Gone);
         }
         if let Some(client) = &mut proxied {
-            match preamble(&whole) {
+            match preamble(whole) {
                 Preamble::Incomplete => continue,
                 Preamble::Bad => {
                     return Ok(Head::Bad { status: 400, reason: "the PROXY protocol's header is damaged" });
@@ -261,12 +289,10 @@ async fn read_head(stream: &mut Transport, mut proxied: Option<&mut Client>) -> 
             }
             proxied = None;
         }
-        match parse_head(&whole) {
+        match parse_head(whole) {
             HeadResult::Incomplete => {}
             HeadResult::Bad { status, reason } => return Ok(Head::Bad { status, reason }),
-            HeadResult::Head { head, body_offset } => {
-                return Ok(Head::Whole { head: Box::new(head), whole, body_offset });
-            }
+            HeadResult::Head { head, body_offset } => return Ok(Head::Whole { head, body_offset }),
         }
     }
 }
@@ -289,36 +315,15 @@ fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
 }
 
 /// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
-fn dispatch(
-    front: Front,
-    stream: Transport,
-    (client, guest): (Client, Arc<Guest>),
-    mut head: RequestHead,
-    mut whole: BytesMut,
-    body_offset: usize,
-) -> Served {
-    let route = route(&front, &mut head, &whole);
-    let client = client.with_head(&head, &front.context().config.trusted_proxies);
-    let visit = Visit::begin(&front.context().reporter, client.address.ip(), &head);
-    if route == Route::Http {
-        return Box::pin(async move { pages::serve(&front, stream, whole.freeze(), (client, head), visit).await });
-    }
-    let rest = whole.split_off(body_offset);
-    let request = Request { stream, from: client.address, client, guest, head, rest, visit };
+fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesMut) -> Served {
     match route {
         Route::Source { mount, passthrough: false } if redirect::applies(&front, &request) => {
             Box::pin(redirect::source(front, request, mount))
-        }
-        Route::Listen { mount, head_only, passthrough: false } if redirect::applies(&front, &request) => {
-            Box::pin(redirect::listener(front, request, mount, head_only))
         }
         Route::IcecastLogin => Box::pin(icecast_login::serve(front, request)),
         Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
         Route::Listen { mount, head_only, passthrough } => {
             Box::pin(listener::serve(front, request, mount, head_only, passthrough))
-        }
-        Route::Playlist { mount, kind, head_only } => {
-            Box::pin(async move { playlist::serve(&front, request, &mount, kind, !head_only).await })
         }
         Route::Numbered(mount) => Box::pin(numbered::serve(front, request, mount)),
         Route::Hls(mount, resource) => Box::pin(hls::serve(front, request, mount, resource)),
@@ -328,7 +333,12 @@ fn dispatch(
         Route::Options => Box::pin(async move { request.answer(&options(&date::now())).await }),
         Route::Poke => Box::pin(async move { request.answer(&poke(&date::now())).await }),
         Route::Bad { status, reason } => Box::pin(async move { request.refuse(&Refuse::Other(status, reason)).await }),
-        Route::Http => unreachable!("handled above"),
+        Route::Http => {
+            let Request { stream, client, head, rest, visit, .. } = request;
+            head_bytes.unsplit(rest);
+            Box::pin(async move { pages::serve(&front, stream, head_bytes.freeze(), (client, head), visit).await })
+        }
+        Route::Playlist { .. } => unreachable!("it has had a short answer"),
     }
 }
 

@@ -23,6 +23,7 @@ mod playlist;
 mod redirect;
 mod renew;
 mod sender;
+mod short;
 mod source;
 mod tls;
 mod transport;
@@ -51,6 +52,7 @@ pub(crate) fn start(
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
     let context = claims.context();
     let front = connection::Front::new(claims.clone(), pages, redirect::Redirects::new(inlets));
+    front.fanout().start(&front);
     let door = accept::door(&context.config.places);
     carry_over::resume(&front, &door, saved);
     tls::start(&front, &door);

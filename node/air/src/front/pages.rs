@@ -1,6 +1,11 @@
 //! Everything that is neither source, listener, playlist nor title: hyper's, with the bytes read so far put back.
 
-use std::{convert::Infallible, io::Cursor, sync::Mutex, time::Duration};
+use std::{
+    convert::Infallible,
+    io::{Cursor, Write},
+    sync::Mutex,
+    time::Duration,
+};
 
 use autoradio_policy::{forwarded::Client, head::RequestHead};
 use bytes::Bytes;
@@ -18,13 +23,16 @@ use tokio::{
     time::timeout,
 };
 
-use super::{FrontError, connection::Front, transport::Transport};
+use super::{FrontError, connection::Front, date, short, transport::Transport};
 use crate::report::Visit;
 
 /// How long a page may take, its reader included.
 const PAGE_LIMIT: Duration = Duration::from_secs(30);
 /// How long the head may take from here on: it was read already.
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
+const HEALTH_PATH: &str = "/healthz";
+/// That page is a sentence.
+const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
 /// Serves one page; its request has the client and the head as extensions.
 pub(super) async fn serve(
@@ -46,13 +54,7 @@ pub(super) async fn serve(
         request.extensions_mut().insert(client.clone());
         request.extensions_mut().insert(head.clone());
         let mut response = pages.call(request).await?;
-        let hsts_s = front.context().view.now().settings.hsts_s;
-        if client.is_secure
-            && hsts_s > 0
-            && let Ok(value) = format!("max-age={hsts_s}").parse()
-        {
-            response.headers_mut().insert(hyper::header::STRICT_TRANSPORT_SECURITY, value);
-        }
+        add_hsts(front, client, response.headers_mut());
         let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
         visit.lock().expect("nothing panics while it holds the visit").answered(status, bytes);
         Ok::<_, Infallible>(response)
@@ -63,4 +65,40 @@ pub(super) async fn serve(
         Ok(Err(error)) => Err(FrontError::Io(std::io::Error::other(error))),
         Err(_) => Err(FrontError::Slow { what: "taking the page" }),
     }
+}
+
+fn add_hsts(front: &Front, client: &Client, headers: &mut hyper::HeaderMap) {
+    let hsts_s = front.context().view.now().settings.hsts_s;
+    if client.is_secure
+        && hsts_s > 0
+        && let Ok(value) = format!("max-age={hsts_s}").parse()
+    {
+        headers.insert(hyper::header::STRICT_TRANSPORT_SECURITY, value);
+    }
+}
+
+/// Whether a request is for the page that balancers ask for all the time.
+pub(super) fn is_health(head: &RequestHead) -> bool {
+    head.method == "GET" && head.path == HEALTH_PATH
+}
+
+/// The whole answer to that: by the same router as all pages, without a server of hyper's for one line.
+pub(super) async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
+    let mut request = hyper::Request::new(axum::body::Body::empty());
+    *request.uri_mut() = hyper::Uri::from_static(HEALTH_PATH);
+    let Ok(response) = TowerToHyperService::new(front.pages().clone()).call(request).await;
+    let (mut head, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, HEALTH_BYTES_MAX).await.map_err(std::io::Error::other)?;
+    add_hsts(front, client, &mut head.headers);
+    head.headers.insert(hyper::header::CONTENT_LENGTH, body.len().into());
+    let mut answer = Vec::with_capacity(512);
+    write!(answer, "HTTP/1.1 {}\r\n{}Date: {}\r\n", head.status, short::CLOSE, date::now())?;
+    for (name, value) in &head.headers {
+        for piece in [name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"] {
+            answer.extend_from_slice(piece);
+        }
+    }
+    answer.extend_from_slice(b"\r\n");
+    answer.extend_from_slice(&body);
+    Ok(answer)
 }

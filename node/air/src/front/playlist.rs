@@ -6,14 +6,13 @@ use autoradio_machine::{Member, MountName};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_policy::{
     ClusterView,
-    answer::{Refuse, document},
+    answer::{Refuse, document, refusal},
     balance::{best_nodes, listen_url, url_path},
     forwarded::Client,
     route::{PlaylistKind, STREAM_PREFIX},
 };
 
 use super::{
-    FrontError,
     connection::{Front, Request},
     date,
 };
@@ -22,15 +21,17 @@ use crate::context::Context;
 /// Nodes that a playlist names: enough for two deaths, and short enough for kitchen radios.
 const NODES_MAX: usize = 4;
 
-/// Writes a playlist.
-pub(super) async fn serve(
+/// The whole answer to who asks for a playlist.
+pub(super) async fn answer(
     front: &Front,
-    request: Request,
+    request: &Request,
     mount: &MountName,
     kind: PlaylistKind,
     with_body: bool,
-) -> Result<(), FrontError> {
-    let Some(settings) = front.mount(mount).await else { return request.refuse(&Refuse::UnknownMount).await };
+) -> Vec<u8> {
+    let Some(settings) = front.mount(mount).await else {
+        return refusal(&Refuse::UnknownMount, &date::now(), with_body);
+    };
     let urls = urls_for(front.context(), &request.client, mount);
     let title = settings.title.as_deref().unwrap_or(mount.as_str());
     let (mime, body) = match kind {
@@ -38,7 +39,7 @@ pub(super) async fn serve(
         PlaylistKind::Pls => ("audio/x-scpls", pls(title, &urls)),
         PlaylistKind::Xspf => ("application/xspf+xml", xspf(title, &urls)),
     };
-    request.answer(&document(&date::now(), mime, &body, with_body)).await
+    document(&date::now(), mime, &body, with_body)
 }
 
 /// Where the mount is best heard, in order.
@@ -80,13 +81,6 @@ pub(super) fn other_node(front: &Front, mount: &MountName, is_secure: bool) -> O
 }
 
 fn best_members<'a>(view: &'a ClusterView, mount: &MountName) -> impl Iterator<Item = &'a Arc<Member>> + use<'a> {
-    let best = best_nodes(view, &view.settings.lb_policy, mount, NODES_MAX, seed());
+    let best = best_nodes(view, &view.settings.lb_policy, mount, NODES_MAX, fastrand::u64(..));
     best.into_iter().filter_map(|id| view.catalog.members.get(&id))
-}
-
-fn seed() -> u64 {
-    let mut bytes = [0; 8];
-    // Without randomness everybody gets the same order, which is still right.
-    let _ = getrandom::fill(&mut bytes);
-    u64::from_ne_bytes(bytes)
 }

@@ -4,14 +4,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use autoradio_machine::MountName;
 use autoradio_policy::{
-    answer::{Refuse, redirect, redirect_source},
+    answer::{Refuse, redirect, redirect_source, refusal},
     redirect::{Destination, for_listener, for_source},
 };
 
 use super::{
     FrontError, admission,
     connection::{Front, Request},
-    date, listener, source,
+    date, source,
 };
 use crate::{icecast::Inlets, icecast_state::State};
 
@@ -43,30 +43,23 @@ async fn is_known(front: &Front, mount: &MountName) -> bool {
     }
 }
 
-/// Sends a listener on.
-pub(super) async fn listener(
-    front: Front,
-    request: Request,
-    mount: MountName,
-    head_only: bool,
-) -> Result<(), FrontError> {
-    let Some(settings) = front.mount(&mount).await else { return request.refuse(&Refuse::UnknownMount).await };
-    if let Err(refuse) = admission::check_mount(front.context(), &settings, &mount) {
-        return request.refuse(&refuse).await;
+/// The whole answer that sends a listener on, or refuses it; `None` where the front has to serve it.
+pub(super) async fn listener(front: &Front, mount: &MountName, head_only: bool) -> Option<Vec<u8>> {
+    let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
+    let Some(settings) = front.mount(mount).await else { return refused(Refuse::UnknownMount) };
+    if let Err(refuse) = admission::check_mount(front.context(), &settings, mount) {
+        return refused(refuse);
     }
-    let is_known = is_known(&front, &mount).await;
+    let is_known = is_known(front, mount).await;
     let (view, turn) = (front.context().view.now(), front.redirects().turn.fetch_add(1, Ordering::Relaxed));
-    let destination = if is_known { for_listener(&front.foreseen(&view), &mount, turn) } else { Destination::Front };
+    let destination = if is_known { for_listener(&front.foreseen(&view), mount, turn) } else { Destination::Front };
     if let (Destination::Icecast(node, _), false) = (&destination, head_only) {
-        front.sent_to(&view, *node, &mount);
+        front.sent_to(&view, *node, mount);
     }
-    drop(view);
     match destination {
-        Destination::Icecast(_, url) => request.answer(&redirect(&url, &date::now(), !head_only)).await,
-        Destination::Full => {
-            request.refuse(&Refuse::Busy("all nodes have as many listeners as they may have".into())).await
-        }
-        Destination::Front => listener::serve(front, request, mount, head_only, false).await,
+        Destination::Icecast(_, url) => Some(redirect(&url, &date::now(), !head_only)),
+        Destination::Full => refused(Refuse::Busy("all nodes have as many listeners as they may have".into())),
+        Destination::Front => None,
     }
 }
 

@@ -4,14 +4,16 @@ use std::{
     collections::BTreeMap,
     net::IpAddr,
     ops::Bound::{Excluded, Included},
+    pin::Pin,
     sync::Arc,
+    task::{Context, Poll},
 };
 
 use autoradio_cluster::trust::now_ms;
 use autoradio_machine::MountName;
 use autoradio_proto::peer::{ListenerInfo, ListenersReply, listeners_request::Action};
 use serde::{Deserialize, Serialize};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tracing_mutex::stdsync::Mutex;
 
 /// Listeners in one answer: under a megabyte, and nobody waits long for the list meanwhile.
@@ -27,20 +29,23 @@ const UNPOISONED: &str = "nothing panics while it holds the list";
 pub(crate) struct Session {
     id: u64,
     pub(crate) ip: IpAddr,
-    user_agent: String,
+    user_agent: Arc<str>,
     since_ms: u64,
 }
 
 impl Session {
-    /// One that begins now.
-    pub(crate) fn new(ip: IpAddr, user_agent: &str) -> Self {
-        let user_agent = user_agent.chars().take(AGENT_CHARS_MAX).collect();
+    /// One that begins now. A name that somebody has already is shared.
+    pub(crate) fn new(ip: IpAddr, user_agent: impl Into<Arc<str>>) -> Self {
+        let mut user_agent = user_agent.into();
+        if let Some((end, _)) = user_agent.char_indices().nth(AGENT_CHARS_MAX) {
+            user_agent = user_agent[..end].into();
+        }
         Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms() }
     }
 
     fn info(&self) -> ListenerInfo {
         let connected_s = now_ms().saturating_sub(self.since_ms) / 1_000;
-        ListenerInfo { id: self.id, ip: self.ip.to_string(), user_agent: self.user_agent.clone(), connected_s }
+        ListenerInfo { id: self.id, ip: self.ip.to_string(), user_agent: self.user_agent.to_string(), connected_s }
     }
 }
 
@@ -62,23 +67,54 @@ struct Entry {
 
 /// This node's listeners. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Audience(Arc<Mutex<BTreeMap<Key, Entry>>>);
+pub(crate) struct Audience(Arc<List>);
 
-/// Takes a listener off the list when dropped.
-struct Listed<'a>(&'a Audience, Key);
+#[derive(Debug, Default)]
+struct List {
+    entries: Mutex<BTreeMap<Key, Entry>>,
+    ordered: watch::Sender<()>,
+}
 
-impl Drop for Listed<'_> {
+/// A listener's line on the list, until this is dropped. Awaited, it gives the first order to that listener.
+#[derive(Debug)]
+pub(crate) struct Attendance {
+    audience: Audience,
+    key: Key,
+    order: oneshot::Receiver<Order>,
+}
+
+impl Attendance {
+    /// Whether an order waits.
+    pub(crate) fn has_order(&self) -> bool {
+        !self.order.is_empty()
+    }
+}
+
+impl Future for Attendance {
+    type Output = Order;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Order> {
+        Pin::new(&mut self.order).poll(cx).map(|order| order.unwrap_or(Order::Disconnect))
+    }
+}
+
+impl Drop for Attendance {
     fn drop(&mut self) {
-        let _entry = self.0.0.lock().expect(UNPOISONED).remove(&self.1);
+        let _entry = self.audience.0.entries.lock().expect(UNPOISONED).remove(&self.key);
     }
 }
 
 impl Audience {
-    /// Waits for an order to a listener, which is on the list meanwhile.
-    pub(crate) async fn attend(&self, mount: &MountName, session: Arc<Session>) -> Order {
-        let ((order, ordered), listed) = (oneshot::channel(), Listed(self, (mount.clone(), session.id)));
-        self.0.lock().expect(UNPOISONED).insert(listed.1.clone(), Entry { session, order: Some(order) });
-        ordered.await.unwrap_or(Order::Disconnect)
+    /// Puts a listener on the list at once.
+    pub(crate) fn attend(&self, mount: &MountName, session: Arc<Session>) -> Attendance {
+        let ((sender, order), key) = (oneshot::channel(), (mount.clone(), session.id));
+        self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, order: Some(sender) });
+        Attendance { audience: self.clone(), key, order }
+    }
+
+    /// Tells that orders were given: for who has many listeners, and awaits none of them.
+    pub(crate) fn watch_orders(&self) -> watch::Receiver<()> {
+        self.0.ordered.subscribe()
     }
 
     /// Does what a panel asked of any node.
@@ -86,12 +122,17 @@ impl Audience {
     /// # Errors
     /// What is wrong with the name of the mount to move to.
     pub(crate) fn answer(&self, mount: &MountName, action: Action) -> Result<ListenersReply, String> {
-        let key = |id| (mount.clone(), id);
+        let (key, entries) = (|id| (mount.clone(), id), &self.0.entries);
         let (first, last, order) = match action {
             Action::ListAfter(after) => {
                 let range = (Excluded(key(after)), Included(key(u64::MAX)));
-                let listeners: Vec<_> =
-                    self.0.lock().expect(UNPOISONED).range(range).take(PAGE).map(|(_, it)| it.session.info()).collect();
+                let listeners: Vec<_> = entries
+                    .lock()
+                    .expect(UNPOISONED)
+                    .range(range)
+                    .take(PAGE)
+                    .map(|(_, it)| it.session.info())
+                    .collect();
                 return Ok(ListenersReply { more: listeners.len() == PAGE, listeners, affected: 0 });
             }
             Action::Fetched(_) | Action::Counts(_) => return Ok(ListenersReply::default()),
@@ -100,8 +141,9 @@ impl Audience {
         };
         let range = key(first)..=key(last);
         let found: Vec<_> =
-            self.0.lock().expect(UNPOISONED).range_mut(range).filter_map(|(_, it)| it.order.take()).collect();
+            entries.lock().expect(UNPOISONED).range_mut(range).filter_map(|(_, it)| it.order.take()).collect();
         let affected = found.into_iter().map(|to| u32::from(to.send(order.clone()).is_ok())).sum();
+        self.0.ordered.send_replace(());
         Ok(ListenersReply { affected, ..ListenersReply::default() })
     }
 }

@@ -18,6 +18,8 @@ const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
 /// The largest burst, unless join points lie further apart: ten seconds of the fattest audio.
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Kinds of bursts that are kept at a time: that of new listeners, of transcoders, and of who goes on after a pause.
+const BURSTS_MAX: usize = 3;
 /// Chunks that end further back than a turn and a page of Ogg are those of a log that was being copied.
 const UNSEALED_US_MAX: u64 = 2_000_000;
 
@@ -70,9 +72,9 @@ pub(super) struct Chunks {
     content_type: Option<Arc<str>>,
     title: Option<Arc<str>>,
     chain: Chain,
-    /// The burst for those who join before the next chunk, by the seconds and bytes asked for.
+    /// The bursts for those who join before the next chunk, by the seconds and bytes asked for.
     #[serde(skip)]
-    burst: Option<(u64, (u64, usize), Joined)>,
+    bursts: Vec<((u64, usize), Joined)>,
 }
 
 impl Chunks {
@@ -115,6 +117,7 @@ impl Chunks {
             self.kept += bytes.len();
             self.chunks.push_back((self.turn, Chunk { change, ..self.chunk(bytes) }));
             self.newest += 1;
+            self.bursts.clear();
         }
     }
 
@@ -122,7 +125,7 @@ impl Chunks {
     pub(super) fn skip(&mut self, log: &MountLog) {
         self.chunks.clear();
         self.kept = 0;
-        self.burst = None;
+        self.bursts.clear();
         self.upto = log.newest();
     }
 
@@ -151,9 +154,7 @@ impl Chunks {
 
     /// Where a new listener starts that wants at least so many microseconds and bytes; `None` while the log has no frame to start at.
     pub(super) fn join_at(&mut self, log: &MountLog, least: (u64, usize)) -> Option<Joined> {
-        if let Some((number, asked, joined)) = &self.burst
-            && (*number, *asked) == (self.newest, least)
-        {
+        if let Some((_, joined)) = self.bursts.iter().find(|(asked, _)| *asked == least) {
             return Some(joined.clone());
         }
         if self.upto.is_none() {
@@ -183,7 +184,8 @@ impl Chunks {
         self.content_type =
             log.epoch_start(upto.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
         let joined = Joined { burst: self.chunk(bytes.freeze()), start, number: self.newest };
-        self.burst = Some((self.newest, least, joined.clone()));
+        self.bursts.truncate(BURSTS_MAX - 1);
+        self.bursts.push((least, joined.clone()));
         Some(joined)
     }
 

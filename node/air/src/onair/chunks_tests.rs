@@ -71,3 +71,16 @@ fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
         assert_eq!(chunks.join_at(&log, (5_000_000, 65_536)).unwrap().burst.bytes.len(), frames * frame_bytes);
     }
 }
+
+/// One who went on after a pause had the burst made anew for the next who came.
+#[test]
+fn who_join_before_the_next_chunk_share_one_burst() {
+    let (mut log, mut chunks) = (log(), Chunks::default());
+    fill(&mut log, 60, 1_600);
+    let first = chunks.join_at(&log, (5_000_000, 0)).unwrap();
+    assert!(chunks.join_at(&log, (0, 0)).unwrap().burst.bytes.len() < first.burst.bytes.len());
+    assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().burst.bytes.as_ptr(), first.burst.bytes.as_ptr());
+    fill(&mut log, 70, 1_600);
+    chunks.seal(&log);
+    assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().number, first.number + 1);
+}

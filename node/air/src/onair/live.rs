@@ -21,6 +21,7 @@ use tracing_mutex::stdsync::{Mutex, RwLock};
 
 use super::awake::AwakeClock;
 
+mod cursor;
 mod guards;
 mod listening;
 mod saved;
@@ -28,6 +29,7 @@ mod saved;
 mod tests;
 mod way;
 
+pub(crate) use cursor::{Cursor, LineId, Next};
 pub(super) use guards::CatchingUp;
 pub use guards::SourceHandle;
 pub use listening::Listening;

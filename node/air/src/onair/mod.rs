@@ -11,12 +11,12 @@ mod ogg_tests;
 mod registry;
 mod shows;
 
-pub(crate) use audience::{AGENT_CHARS_MAX, Audience, Order, PAGE, Session};
+pub(crate) use audience::{AGENT_CHARS_MAX, Attendance, Audience, Order, PAGE, Session};
 pub use awake::AwakeClock;
 pub use chunks::{Chunk, Joined, Missed};
 pub use elsewhere::Elsewhere;
 pub(crate) use hls_window::{Listed, Window};
-pub(crate) use live::Way;
+pub(crate) use live::{Cursor, LineId, Next, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use registry::OnAir;
 pub use shows::Shows;

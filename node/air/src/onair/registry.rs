@@ -25,6 +25,7 @@ pub struct OnAir {
     names: Arc<watch::Sender<BTreeSet<MountName>>>,
     kept_up: Arc<watch::Sender<BTreeSet<MountName>>>,
     heard_beside: Arc<RwLock<BTreeMap<MountName, u32>>>,
+    sealed: watch::Sender<()>,
     clock: AwakeClock,
     audience: Audience,
     shows: Shows,
@@ -40,6 +41,16 @@ impl OnAir {
     /// Who listens here, one by one.
     pub(crate) fn audience(&self) -> &Audience {
         &self.audience
+    }
+
+    /// Tells that a mount has ended, or one with listeners was sealed: that is once a second, also while it is silent.
+    pub(crate) fn watch_sealed(&self) -> watch::Receiver<()> {
+        self.sealed.subscribe()
+    }
+
+    /// From the clock, after a turn in which that was so.
+    pub(crate) fn tell_sealed(&self) {
+        self.sealed.send_replace(());
     }
 
     /// What is remembered of each mount's last source.

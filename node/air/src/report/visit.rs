@@ -29,7 +29,7 @@ pub(crate) struct Visit {
     began: SystemTime,
     /// Request line and referer, where there is an access log.
     asked: Option<Box<[String; 2]>>,
-    user_agent: Box<str>,
+    user_agent: Arc<str>,
     /// `None` until it is answered.
     status: Option<u16>,
     sent_bytes: u64,
@@ -52,11 +52,16 @@ impl Visit {
             from,
             began: SystemTime::now(),
             asked: None,
-            user_agent: user_agent.chars().take(FIELD_CHARS_MAX).collect(),
+            user_agent: user_agent.chars().take(FIELD_CHARS_MAX).collect::<String>().into(),
             status: None,
             sent_bytes: 0,
             listener: None,
         }
+    }
+
+    /// What its program calls itself.
+    pub(crate) fn user_agent(&self) -> Arc<str> {
+        self.user_agent.clone()
     }
 
     /// It is answered with this status and so many bytes.

@@ -65,3 +65,31 @@ async fn as_many_listen_as_may_and_the_next_is_told_so() {
     .await;
     cluster.shutdown().await;
 }
+
+/// Also after one of them has said something, for which it had a task again.
+#[tokio::test(flavor = "multi_thread")]
+async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
+    const MANY: usize = 300;
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(b"one;").await.unwrap();
+    let (before, mut listeners) = (context.air.tasks.len(), Vec::new());
+    for _ in 0..MANY {
+        listeners.push(listener(context, "/live", "").await.0);
+    }
+    for (sent, heard) in [("two;", "one;two;"), ("three;", "three;")] {
+        eventually("they are rows", async || (context.air.tasks.len() < before + MANY / 10).then_some(())).await;
+        for stream in listeners.iter_mut().step_by(2) {
+            stream.write_all(b"\r\n").await.unwrap();
+        }
+        sender.write_all(sent.as_bytes()).await.unwrap();
+        for stream in &mut listeners {
+            assert_eq!(read_to(stream, sent).await, heard);
+        }
+    }
+    drop(listeners);
+    eventually("all have gone", async || (context.metrics.air.listeners.get() == 0).then_some(())).await;
+    cluster.shutdown().await;
+}

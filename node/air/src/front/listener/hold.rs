@@ -59,6 +59,11 @@ pub(in crate::front) fn has_silent_source(ctx: &Context, mount: &MountName, sile
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }
 
+/// Whether listeners stay that have heard nothing for so long.
+pub(super) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
+    silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent)
+}
+
 /// How long listeners of this mount are held now.
 pub(in crate::front) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
     // A mount that was made a moment ago may not be in the view yet.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container};
 use bytes::Buf;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::{Ended, JOIN_LIMIT, Listener, Progress, with_titles};
+use super::{Ended, JOIN_LIMIT, Listener, Progress};
 use crate::{
     context::Context,
     onair::{Joined, Listening},
@@ -15,10 +15,12 @@ use crate::{
 
 impl Listener {
     /// Has it hear another mount once its chunk is written.
-    pub(super) fn move_to(&mut self, ctx: &Context, mount: &MountName) {
-        self.listening = ctx.on_air.listen(mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
+    pub(super) fn move_to(&mut self, ctx: &Context, mount: MountName) {
+        self.listening = ctx.on_air.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
         self.progress.rejoins = true;
-        self.progress.visit.moves_to(mount);
+        self.progress.visit.moves_to(&mount);
+        self.attendance = Some(ctx.on_air.audience().attend(&mount, self.progress.session.clone()));
+        (self.mount, self.joined_at) = (mount, Instant::now());
     }
 }
 
@@ -41,8 +43,8 @@ impl Progress {
         }
         // Or the player would show the other mount's.
         burst.title.get_or_insert_default();
-        (self.way, self.number, self.chain, self.rejoins) = (listening.way(), number, burst.chain, false);
-        self.unsent = with_titles(&mut self.icy, &burst);
+        (self.way, self.rejoins) = (listening.way(), false);
+        self.begin(number, &burst);
         Ok(())
     }
 }

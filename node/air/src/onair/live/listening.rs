@@ -8,7 +8,7 @@ use std::{
 use autoradio_watched::{News, Watched};
 use tokio::{sync::watch, time::timeout};
 
-use super::{LiveMount, Sealed, UNPOISONED, Way};
+use super::{Cursor, LineId, LiveMount, Sealed, UNPOISONED, Way};
 use crate::onair::chunks::{Chunk, Joined, Missed};
 
 /// How long a log is given to come up to now: all that a node keeps is copied in well under a second.
@@ -125,6 +125,21 @@ impl Listening {
                 return Ok(None);
             }
         }
+    }
+
+    /// Whether no chunk has come after `number`.
+    pub(crate) fn is_newest(&self, number: u64) -> bool {
+        matches!(self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
+    }
+
+    /// Equal for all who are sent the same chunks.
+    pub(crate) fn line_id(&self) -> LineId {
+        LineId::of(&self.live, self.way)
+    }
+
+    /// Its chunks after `number`, for who sends them to many.
+    pub(crate) fn cursor(&self, number: u64) -> Cursor {
+        Cursor { live: self.live.clone(), way: self.way, number }
     }
 
     /// How long the mount has had no frame.

@@ -11,7 +11,7 @@ use super::{LiveMount, Sealed, UNPOISONED};
 use crate::onair::chunks::Chunks;
 
 /// How a listener is sent a mount.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Way {
     /// As it came.
     AsSent,
