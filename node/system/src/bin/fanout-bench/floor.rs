@@ -1,0 +1,28 @@
+//! The least that a server can do: one `send` of a second's bytes to each listener, each second.
+
+use std::{
+    io::Write,
+    net::{Ipv4Addr, TcpListener, TcpStream},
+    sync::mpsc,
+    time::{Duration, Instant},
+};
+
+/// Serves until it is ended.
+pub(crate) fn serve(port: u16) -> ! {
+    let port = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).expect("the port is free");
+    let (come, have_come) = mpsc::channel();
+    std::thread::spawn(move || {
+        for mut socket in port.incoming().flatten() {
+            if socket.set_nodelay(true).and_then(|()| socket.write_all(b"HTTP/1.0 200 OK\r\n\r\n")).is_ok() {
+                come.send(socket).expect("the other thread never ends");
+            }
+        }
+    });
+    let (mut sockets, mut due, second) = (Vec::<TcpStream>::new(), Instant::now(), vec![0x55; 16_000]);
+    loop {
+        sockets.extend(have_come.try_iter());
+        sockets.retain_mut(|socket| socket.write_all(&second).is_ok());
+        due += Duration::from_secs(1);
+        std::thread::sleep(due.saturating_duration_since(Instant::now()));
+    }
+}

@@ -1,0 +1,27 @@
+//! Which figures are as they should be.
+
+use std::process::ExitCode;
+
+/// The goals that were looked at.
+#[derive(Default)]
+pub(crate) struct Goals(Vec<(bool, String)>);
+
+impl Goals {
+    /// A figure that must not be above another.
+    pub(crate) fn at_most(&mut self, what: &str, figure: f64, most: f64) {
+        self.0.push((figure <= most, format!("{what}: {figure:.3} (at most {most:.3})")));
+    }
+
+    /// Prints them; success where all are met.
+    pub(crate) fn tell(self) -> ExitCode {
+        for (is_met, text) in &self.0 {
+            println!("{}: {text}", if *is_met { "met" } else { "FELL SHORT" });
+        }
+        if self.0.iter().all(|(is_met, _)| *is_met) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    }
+}
+
+/// Begins a table.
+pub(crate) fn table(title: &str, columns: &[&str]) {
+    println!("{title}\n\n| {} |\n|{}", columns.join(" | "), "---|".repeat(columns.len()));
+}

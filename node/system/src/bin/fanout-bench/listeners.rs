@@ -1,0 +1,135 @@
+//! What listeners cost: beside Icecast's, where there are many, and where they come at once.
+
+use std::{thread::sleep, time::Duration};
+
+use autoradio_system::resident_kib;
+
+use crate::{
+    Bench,
+    crowd::Crowd,
+    goals::{Goals, table},
+    server::{Running, Server, Used},
+};
+
+/// Until a log has a whole burst.
+const FILL: Duration = Duration::from_secs(6);
+const SETTLE: Duration = Duration::from_secs(2);
+/// Whole seconds, since all is done once a second.
+const WATCH: Duration = Duration::from_secs(8);
+/// Icecast's backlog is short.
+const COME_EVERY: Duration = Duration::from_millis(2);
+/// As many as 20,000 descriptors allow.
+const MANY: usize = 19_000;
+/// Who listens already, and who comes within a second.
+const CROWD: (usize, usize) = (3_000, 15_000);
+/// Chunks come once a second, and players have five in store.
+const SILENCE_S_MAX: f64 = 2.0;
+
+/// All servers in the same seconds, first without listeners and then with them.
+pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
+    let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, true)).collect();
+    running.push(Running::floor());
+    let mut servers: Vec<_> = running.iter().map(|it| it.server).collect();
+    servers.push(running[0].icecast());
+    let mut crowd = Crowd::new();
+    let cores = |crowd: &mut Crowd, time: Duration| -> Vec<f64> {
+        let before: Vec<Used> = servers.iter().map(Server::used).collect();
+        crowd.count_anew();
+        crowd.listen(time);
+        before.iter().map(|used| used.since_s() / time.as_secs_f64()).collect()
+    };
+    sleep(SETTLE);
+    let idle = cores(&mut crowd, WATCH);
+    let ramp = COME_EVERY.mul_f64(bench.listeners as f64);
+    let numbers: Vec<_> = servers.iter().map(|server| crowd.come(server, bench.listeners, ramp)).collect();
+    crowd.listen(SETTLE);
+    let busy = cores(&mut crowd, Duration::from_secs(bench.seconds.into()));
+    let heard: Vec<_> = numbers.into_iter().map(|numbers| crowd.heard(numbers)).collect();
+    let served = |at: usize| (bench.listeners - heard[at].lost) as f64;
+    let cost = |at: usize| (busy[at] - idle[at]) * 60_000.0 / served(at);
+    let icecast = servers.len() - 1;
+    table(
+        &format!("{} listeners of 128 kbit/s at each, for {} s", bench.listeners, bench.seconds),
+        &[
+            "server",
+            "processor s per 1,000 listener-minutes",
+            "of Icecast's",
+            "% of a core: idle",
+            "in all",
+            "kbit/s",
+            "lost",
+        ],
+    );
+    for (at, Server { name, .. }) in servers.iter().enumerate() {
+        let kbit_per_s = heard[at].bytes as f64 / 125.0 / served(at) / f64::from(bench.seconds);
+        let (ratio, idle, busy, lost) = (cost(at) / cost(icecast), idle[at] * 100.0, busy[at] * 100.0, heard[at].lost);
+        println!("| {name} | {:.2} | {ratio:.3} | {idle:.2} | {busy:.2} | {kbit_per_s:.0} | {lost} |", cost(at));
+        assert!(kbit_per_s > 110.0, "the listeners of {name} did not get their stream");
+    }
+    goals.at_most("a listener's processor time, of Icecast's", cost(0) / cost(icecast), 0.13);
+}
+
+/// As many as there are descriptors for.
+pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
+    table(
+        &format!("{MANY} listeners"),
+        &[
+            "server",
+            "MB: idle",
+            "with them",
+            "KiB a listener",
+            "MB for 100,000, at that rate",
+            "% of a core",
+            "longest silence, s",
+            "lost",
+        ],
+    );
+    for (at, build) in bench.builds.iter().enumerate() {
+        let (node, mut crowd) = (Running::node(build, &bench.sound, true), Crowd::new());
+        sleep(FILL);
+        let idle_kib = resident_kib(node.server.pid) as f64;
+        let all = crowd.come(&node.server, MANY, WATCH);
+        crowd.listen(SETTLE);
+        let before = node.server.used();
+        crowd.listen(WATCH);
+        let percent = before.since_s() * 100.0 / WATCH.as_secs_f64();
+        let (each_kib, heard) = ((resident_kib(node.server.pid) as f64 - idle_kib) / MANY as f64, crowd.heard(all));
+        let [idle, with, far] = [0, MANY, 100_000].map(|count| (idle_kib + each_kib * count as f64) * 1.024e-3);
+        let (name, silence_s, lost) = (build.name, heard.silence_s, heard.lost);
+        println!(
+            "| {name} | {idle:.0} | {with:.0} | {each_kib:.2} | {far:.0} | {percent:.0} | {silence_s:.2} | {lost} |"
+        );
+        if at == 0 {
+            goals.at_most("KiB a listener", each_kib, 1.5);
+            goals.at_most("MB for 100,000 listeners, at that rate", far, 200.0);
+            goals.at_most("longest silence of many listeners, s", silence_s, SILENCE_S_MAX);
+            goals.at_most("lost of many listeners", lost as f64, 0.0);
+        }
+    }
+}
+
+/// As after another node's death.
+pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
+    table(
+        &format!("{} come within a second, while {} listen", CROWD.1, CROWD.0),
+        &["server", "first byte, s: p50", "p99", "processor µs each", "longest silence of the others, s", "MB", "lost"],
+    );
+    for (at, build) in bench.builds.iter().enumerate() {
+        let (node, mut crowd) = (Running::node(build, &bench.sound, true), Crowd::new());
+        let others = crowd.come(&node.server, CROWD.0, FILL);
+        let before = node.server.used();
+        let new = crowd.come(&node.server, CROWD.1, Duration::from_secs(1));
+        let each_us = before.since_s() * 1e6 / CROWD.1 as f64;
+        crowd.listen(SETTLE * 2);
+        let (others, new, mb) =
+            (crowd.heard(others), crowd.heard(new), resident_kib(node.server.pid) as f64 * 1.024e-3);
+        let (name, [p50, p99], silence_s, lost) =
+            (build.name, new.first_byte_s, others.silence_s, others.lost + new.lost);
+        println!("| {name} | {p50:.3} | {p99:.3} | {each_us:.0} | {silence_s:.2} | {mb:.0} | {lost} |");
+        if at == 0 {
+            goals.at_most("first byte in a crowd, p99, s", p99, 0.5);
+            goals.at_most("longest silence beside a crowd, s", silence_s, SILENCE_S_MAX);
+            goals.at_most("lost in a crowd", lost as f64, 0.0);
+        }
+    }
+}

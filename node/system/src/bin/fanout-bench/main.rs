@@ -1,0 +1,67 @@
+//! What a listener and a short answer cost, beside Icecast, nginx and an earlier build: `scripts/bench` runs it in a network of its own.
+//!
+//! `fanout-bench [--against FOLDER] [--only PART] [--listeners N] [--seconds N]`. The sender pays for loopback's receiving too, all alike.
+
+#![allow(clippy::cast_precision_loss, reason = "figures for people")]
+
+mod crowd;
+mod floor;
+mod goals;
+mod listeners;
+mod server;
+mod short;
+
+use std::{path::PathBuf, process::ExitCode};
+
+use autoradio_system::{Encoding, program};
+
+use crate::{goals::Goals, server::Build};
+
+/// Longer than any node runs here, beside the measured time.
+const SOUND_S: u32 = 150;
+const USAGE: &str =
+    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short] [--listeners N] [--seconds N]";
+
+type Part = fn(&Bench, &mut Goals);
+
+/// What all parts need.
+struct Bench {
+    /// This one first.
+    builds: Vec<Build>,
+    /// What sources send.
+    sound: PathBuf,
+    /// At each server, where they are side by side.
+    listeners: usize,
+    /// For how long.
+    seconds: u32,
+}
+
+fn main() -> ExitCode {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let this = Build { name: "autoradio", node: program("autoradio-node"), radioctl: program("radioctl") };
+    let (mut bench, mut only) =
+        (Bench { builds: vec![this], sound: PathBuf::new(), listeners: 1_500, seconds: 20 }, None);
+    let mut arguments = std::env::args().skip(1);
+    while let Some(option) = arguments.next() {
+        let value = arguments.next().expect(USAGE);
+        match option.as_str() {
+            "--against" => bench.builds.push(Build::earlier(value.as_ref())),
+            "--only" => only = Some(value),
+            "--listeners" => bench.listeners = value.parse().expect(USAGE),
+            "--seconds" => bench.seconds = value.parse().expect(USAGE),
+            "--floor" => floor::serve(value.parse().expect("a port")),
+            _ => panic!("{USAGE}"),
+        }
+    }
+    let parts: [(_, Part); 4] =
+        [("cost", listeners::cost), ("many", listeners::many), ("crowd", listeners::crowd), ("short", short::measure)];
+    let parts: Vec<_> = parts.into_iter().filter(|(name, _)| only.as_ref().is_none_or(|only| only == name)).collect();
+    assert!(!parts.is_empty(), "{USAGE}");
+    bench.sound = Encoding::Mp3.make_file(folder.path(), SOUND_S + bench.seconds);
+    let mut goals = Goals::default();
+    for (_, part) in parts {
+        part(&bench, &mut goals);
+        println!();
+    }
+    goals.tell()
+}

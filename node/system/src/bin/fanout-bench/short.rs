@@ -1,0 +1,90 @@
+//! What a short answer costs, beside nginx's.
+
+use std::{
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
+    time::{Duration, Instant},
+};
+
+use crate::{
+    Bench,
+    crowd::address,
+    goals::{Goals, table},
+    server::{MOUNT, Running, Server},
+};
+
+/// Each asks again when it has its answer.
+const CLIENTS: usize = 16;
+/// The servers take turns, so that what else the machine does befalls all.
+const ROUNDS: usize = 3;
+const TURN: Duration = Duration::from_millis(400);
+const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+
+/// Playlists, redirects and `/healthz`, on new connections and on kept ones.
+pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
+    // Where proxying is off, the mount's own path is a redirect.
+    let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, false)).collect();
+    running.push(Running::nginx());
+    let servers: Vec<_> = running.iter().map(|it| it.server).collect();
+    let columns: Vec<_> = ["answer", "connection"].into_iter().chain(servers.iter().map(|it| it.name)).collect();
+    table(&format!("µs of processor a request, from {CLIENTS} clients"), &columns);
+    let playlist = format!("{MOUNT}.m3u");
+    for connection in ["close", "keep-alive"] {
+        let mut file_us = None;
+        for (what, path, status) in
+            [(".m3u", &*playlist, "200"), ("redirect", MOUNT, "302"), ("/healthz", "/healthz", "200")]
+        {
+            let request =
+                format!("GET {path} HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nConnection: {connection}\r\n\r\n");
+            let mut sums = vec![(0.0, 0); servers.len()];
+            for (at, server) in servers.iter().enumerate().cycle().take(ROUNDS * servers.len()) {
+                server.wait_for(path, status);
+                let before = server.used();
+                sums[at].1 += ask_for_a_turn(server, &request, status);
+                sums[at].0 += before.since_s();
+            }
+            let us: Vec<_> = sums.iter().map(|(seconds, count)| seconds * 1e6 / *count as f64).collect();
+            println!("| {what} | {connection} |{}", us.iter().map(|us| format!(" {us:.1} |")).collect::<String>());
+            let file_us = *file_us.get_or_insert(us[servers.len() - 1]);
+            goals.at_most(&format!("{what}, {connection}, of nginx's time for a file"), us[0] / file_us, 1.0);
+        }
+    }
+}
+
+/// How many answers all clients got.
+fn ask_for_a_turn(server: &Server, request: &str, status: &str) -> usize {
+    let end = Instant::now() + TURN;
+    let client = || {
+        let (mut kept, mut count) = (None, 0);
+        while Instant::now() < end {
+            let mut stream = kept.take().unwrap_or_else(|| {
+                let stream = TcpStream::connect(address(fastrand::usize(..), server.port)).expect("the server accepts");
+                stream.set_read_timeout(Some(ANSWER_LIMIT)).expect("it is a socket");
+                BufReader::new(stream)
+            });
+            kept = ask(&mut stream, request, status).expect("the server answers").then_some(stream);
+            count += 1;
+        }
+        count
+    };
+    std::thread::scope(|scope| {
+        let clients: Vec<_> = (0..CLIENTS).map(|_| scope.spawn(client)).collect();
+        clients.into_iter().map(|client| client.join().expect("all answers are right")).sum()
+    })
+}
+
+/// Whether the connection stays.
+fn ask(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::io::Result<bool> {
+    stream.get_mut().write_all(request.as_bytes())?;
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
+    head.make_ascii_lowercase();
+    assert_eq!(head.split(' ').nth(1), Some(status), "{head}");
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    stream.read_exact(&mut vec![0; length.expect("a short answer has a length")])?;
+    let stays = !head.contains("connection: close");
+    if !stays {
+        stream.read_to_end(&mut Vec::new())?;
+    }
+    Ok(stays)
+}
