@@ -15,6 +15,7 @@ use super::{
 /// The connections of one network.
 #[derive(Debug, Default)]
 struct Network {
+    /// Counted only where it has a bound: else each listener's household would be kept here.
     all: usize,
     /// Those that did nothing when they were looked at last, the oldest first.
     silent: BTreeMap<u64, Arc<Seat>>,
@@ -78,7 +79,9 @@ impl Table {
         }
         let seat = Arc::new(Seat::new(block));
         self.all += 1;
-        self.change(block, |network| network.all += 1);
+        if self.most_of_network < usize::MAX {
+            self.change(block, |network| network.all += 1);
+        }
         self.list(&seat);
         Entry::Seated(seat)
     }
@@ -136,7 +139,9 @@ impl Table {
 
     fn give_back(&mut self, block: Option<Block>) {
         self.all -= 1;
-        self.change(block, |network| network.all -= 1);
+        if self.most_of_network < usize::MAX {
+            self.change(block, |network| network.all -= 1);
+        }
     }
 
     /// Puts it behind all that are silent.

@@ -48,7 +48,7 @@ pub enum NoPlace {
 #[derive(Debug)]
 pub struct Share {
     fair: Fair,
-    blocks: Vec<Block>,
+    address: IpAddr,
 }
 
 impl Fair {
@@ -65,7 +65,7 @@ impl Fair {
         if free == 0 {
             return Err(NoPlace::Full);
         }
-        let blocks = if is_private(address) { Vec::new() } else { blocks(address) };
+        let blocks = blocks(address);
         let has_many = |(block, few): (&Block, usize)| taken.by.get(block).is_some_and(|has| *has >= few);
         if free <= self.inner.most / KEPT && blocks.iter().zip([FEW_AT_HOME, FEW_AT_SITE]).any(has_many) {
             return Err(NoPlace::TooMany);
@@ -74,7 +74,7 @@ impl Fair {
         for block in &blocks {
             *taken.by.entry(*block).or_default() += 1;
         }
-        Ok(Share { fair: self.clone(), blocks })
+        Ok(Share { fair: self.clone(), address })
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
@@ -82,8 +82,11 @@ impl Fair {
     }
 }
 
-/// The household, and its site where that is more.
+/// The household, and its site where that is more; none for a private address.
 fn blocks(address: IpAddr) -> Vec<Block> {
+    if is_private(address) {
+        return Vec::new();
+    }
     let (home, site) = (Block::home(address), Block::site(address));
     if home == site { vec![home] } else { vec![home, site] }
 }
@@ -92,7 +95,7 @@ impl Drop for Share {
     fn drop(&mut self) {
         let mut taken = self.fair.taken();
         taken.all -= 1;
-        for block in &self.blocks {
+        for block in &blocks(self.address) {
             if let Some(has) = taken.by.get_mut(block) {
                 *has -= 1;
                 if *has == 0 {
