@@ -12,7 +12,11 @@ const USUAL_BITS_PER_S: u64 = 128_000;
 
 /// How many were sent to whom, since which report.
 #[derive(Clone, Debug, Default)]
-pub struct SentAway(BTreeMap<NodeId, Sent>);
+pub struct SentAway {
+    sent: BTreeMap<NodeId, Sent>,
+    /// The last view that was asked about, and what is foreseen of it: a crowd must not have it copied for each.
+    last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Sent {
@@ -21,37 +25,44 @@ struct Sent {
     bytes_per_s: u64,
 }
 
-fn sequence(view: &ClusterView, node: NodeId) -> u64 {
-    view.loads.get(&node).map_or(0, |heard| heard.load.sequence)
+impl Sent {
+    fn add_to(self, view: &mut ClusterView, node: NodeId) {
+        if let Some(Heard { load, .. }) = view.loads.get_mut(&node).filter(|heard| heard.load.sequence == self.sequence)
+        {
+            let load = Arc::make_mut(load);
+            load.listeners = load.listeners.saturating_add(self.listeners);
+            load.sent_bytes_per_s = load.sent_bytes_per_s.saturating_add(self.bytes_per_s);
+        }
+    }
 }
 
 impl SentAway {
     /// A listener of the mount was sent to the node.
     pub fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
-        let sequence = sequence(view, node);
-        let sent = self.0.entry(node).or_default();
+        let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
+        let measured = view.loads.values().filter_map(|heard| heard.load.mounts.get(mount));
+        let bits_per_s = measured.map(|log| log.bitrate_bits_per_s).max().filter(|bits| *bits > 0);
+        let one = Sent { sequence, listeners: 1, bytes_per_s: bits_per_s.unwrap_or(USUAL_BITS_PER_S) / 8 };
+        let sent = self.sent.entry(node).or_default();
         if sent.sequence != sequence {
             *sent = Sent { sequence, ..Sent::default() };
         }
-        let measured = view.loads.values().filter_map(|heard| heard.load.mounts.get(mount));
-        let bits_per_s = measured.map(|log| log.bitrate_bits_per_s).max().filter(|bits| *bits > 0);
-        sent.listeners = sent.listeners.saturating_add(1);
-        sent.bytes_per_s = sent.bytes_per_s.saturating_add(bits_per_s.unwrap_or(USUAL_BITS_PER_S) / 8);
-        self.0.retain(|node, _| view.catalog.members.contains_key(node));
+        sent.listeners = sent.listeners.saturating_add(one.listeners);
+        sent.bytes_per_s = sent.bytes_per_s.saturating_add(one.bytes_per_s);
+        if let Some((_, foreseen)) = &mut self.last {
+            one.add_to(Arc::make_mut(foreseen), node);
+        }
     }
 
-    /// The view as it will be when those have arrived.
-    #[must_use]
-    pub fn foreseen(&self, view: &ClusterView) -> ClusterView {
-        let mut foreseen = view.clone();
-        for (node, sent) in self.0.iter().filter(|(node, sent)| sent.sequence == sequence(view, **node)) {
-            if let Some(Heard { load, .. }) = foreseen.loads.get_mut(node) {
-                let load = Arc::make_mut(load);
-                load.listeners = load.listeners.saturating_add(sent.listeners);
-                load.sent_bytes_per_s = load.sent_bytes_per_s.saturating_add(sent.bytes_per_s);
-            }
+    /// The view as it will be when those have arrived. Who still has it when the next one is noted has it copied.
+    pub fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        if let Some((_, foreseen)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
+            return foreseen.clone();
         }
-        foreseen
+        self.sent.retain(|node, _| view.catalog.members.contains_key(node));
+        let mut foreseen = ClusterView::clone(view);
+        self.sent.iter().for_each(|(node, sent)| sent.add_to(&mut foreseen, *node));
+        self.last.insert((view.clone(), foreseen.into())).1.clone()
     }
 }
 
@@ -73,14 +84,18 @@ mod tests {
         it.member(1).drained = true;
         let (policy, mount) = ("listeners_score,best".parse().unwrap(), name("/a"));
         let (mut sent, mut count) = (SentAway::default(), BTreeMap::new());
+        let mut view = Arc::default();
         for seed in 0..600 {
-            let node = best_nodes(&sent.foreseen(&it.view), &policy, &mount, 1, seed)[0];
+            if seed % 100 == 0 {
+                view = Arc::new(it.view.clone());
+            }
+            let node = best_nodes(&sent.foreseen(&view), &policy, &mount, 1, seed)[0];
             sent.note(&it.view, node, &mount);
             *count.entry(node).or_insert(0) += 1;
         }
         // All are as full in the end: 500 each.
         assert!((295..=305).contains(&count[&2]) && (195..=205).contains(&count[&3]), "{count:?}");
         it.load(2).sequence += 1;
-        assert_eq!(sent.foreseen(&it.view).loads[&2].load.listeners, 200, "it has reported since");
+        assert_eq!(sent.foreseen(&Arc::new(it.view)).loads[&2].load.listeners, 200, "it has reported since");
     }
 }

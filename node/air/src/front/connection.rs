@@ -48,6 +48,7 @@ struct Inner {
     claims: Claims,
     auth: Auth,
     pages: axum::Router,
+    health: pages::Health,
     fanout: listener::Fanout,
     full: Seldom,
     titles: metadata::Pending,
@@ -64,6 +65,7 @@ impl Front {
                 claims,
                 auth,
                 pages,
+                health: pages::Health::default(),
                 fanout: listener::Fanout::default(),
                 full: Seldom::default(),
                 titles: metadata::Pending::default(),
@@ -84,6 +86,10 @@ impl Front {
 
     pub(super) fn pages(&self) -> &axum::Router {
         &self.inner.pages
+    }
+
+    pub(super) fn health(&self) -> &pages::Health {
+        &self.inner.health
     }
 
     /// Titles that wait for their sources.
@@ -107,7 +113,7 @@ impl Front {
     }
 
     /// The view with those listeners that were sent to other nodes and are not in their reports yet.
-    pub(super) fn foreseen(&self, view: &ClusterView) -> ClusterView {
+    pub(super) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
         self.inner.sent_away.lock().expect("nothing panics while it holds the count").foreseen(view)
     }
 

@@ -4,7 +4,7 @@ use std::{
     convert::Infallible,
     io::{Cursor, Write},
     sync::Mutex,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use autoradio_policy::{forwarded::Client, head::RequestHead};
@@ -31,6 +31,8 @@ const PAGE_LIMIT: Duration = Duration::from_secs(30);
 /// How long the head may take from here on: it was read already.
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
 const HEALTH_PATH: &str = "/healthz";
+/// Far less than health takes to reach the view.
+const HEALTH_FRESH: Duration = Duration::from_millis(5);
 /// That page is a sentence.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
@@ -82,8 +84,28 @@ pub(super) fn is_health(head: &RequestHead) -> bool {
     head.method == "GET" && head.path == HEALTH_PATH
 }
 
-/// The whole answer to that: by the same router as all pages, without a server of hyper's for one line.
-pub(super) async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
+/// The last answers to that, without TLS and with it, and when they were made.
+#[derive(Default)]
+pub(super) struct Health([Mutex<Option<Made>>; 2]);
+
+type Made = (Instant, Vec<u8>);
+
+impl Health {
+    /// The whole answer; one serves all who ask in the same moment.
+    pub(super) async fn answer(&self, front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
+        let last = || self.0[usize::from(client.is_secure)].lock().expect("nothing panics while it holds the answer");
+        let fresh = last().clone().filter(|(made, _)| made.elapsed() < HEALTH_FRESH);
+        if let Some((_, answer)) = fresh {
+            return Ok(answer);
+        }
+        let (made, answer) = (Instant::now(), health(front, client).await?);
+        *last() = Some((made, answer.clone()));
+        Ok(answer)
+    }
+}
+
+/// By the same router as all pages, without a server of hyper's for one line.
+async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
     let mut request = hyper::Request::new(axum::body::Body::empty());
     *request.uri_mut() = hyper::Uri::from_static(HEALTH_PATH);
     let Ok(response) = TowerToHyperService::new(front.pages().clone()).call(request).await;

@@ -72,8 +72,9 @@ fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: boo
 /// Where a listener that cannot be served here is sent: the best other node, at the path that is never redirected again.
 pub(super) fn other_node(front: &Front, mount: &MountName, is_secure: bool) -> Option<String> {
     let view = front.context().view.now();
-    let foreseen = front.foreseen(&view);
-    let mut others = best_members(&foreseen, mount).filter(|member| member.id != view.me && !member.drained);
+    let best = best_nodes(&front.foreseen(&view), &view.settings.lb_policy, mount, NODES_MAX, fastrand::u64(..));
+    let members = best.iter().filter_map(|id| view.catalog.members.get(id));
+    let mut others = members.filter(|member| member.id != view.me && !member.drained);
     let (member, url) = others.find_map(|member| Some((member, url_at(&view, member, mount, is_secure)?)))?;
     front.sent_to(&view, member.id, mount);
     let host_end = url.len().checked_sub(url_path(mount).len())?;

@@ -43,7 +43,7 @@ pub(super) async fn answer(front: &Front, request: &Request, route: &Route) -> R
         Route::Listen { mount, head_only, passthrough: false } if redirect::applies(front, request) => {
             redirect::listener(front, mount, *head_only).await
         }
-        Route::Http if pages::is_health(&request.head) => Some(pages::health(front, &request.client).await?),
+        Route::Http if pages::is_health(&request.head) => Some(front.health().answer(front, &request.client).await?),
         _ => None,
     })
 }
