@@ -20,6 +20,9 @@ const WATCH: Duration = Duration::from_secs(8);
 const COME_EVERY: Duration = Duration::from_millis(2);
 /// As many as 20,000 descriptors allow.
 const MANY: usize = 19_000;
+/// With these comes what all share: the code that serves them, chunks, bursts. A listener's memory is counted from there on.
+const FIRST: usize = 4_000;
+const MANY_EVERY: Duration = Duration::from_micros(600);
 /// Who listens already, and who comes within a second.
 const CROWD: (usize, usize) = (3_000, 15_000);
 /// Chunks come once a second, and players have five in store.
@@ -87,14 +90,18 @@ pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
     for (at, build) in bench.builds.iter().enumerate() {
         let (node, mut crowd) = (Running::node(build, &bench.sound, true), Crowd::new());
         sleep(FILL);
-        let idle_kib = resident_kib(node.server.pid) as f64;
-        let all = crowd.come(&node.server, MANY, WATCH);
+        let kib = || resident_kib(node.server.pid) as f64;
+        let idle_kib = kib();
+        crowd.come(&node.server, FIRST, MANY_EVERY.mul_f64(FIRST as f64));
+        let first_kib = kib();
+        crowd.come(&node.server, MANY - FIRST, MANY_EVERY.mul_f64((MANY - FIRST) as f64));
         crowd.listen(SETTLE);
         let before = node.server.used();
         crowd.listen(WATCH);
-        let percent = before.since_s() * 100.0 / WATCH.as_secs_f64();
-        let (each_kib, heard) = ((resident_kib(node.server.pid) as f64 - idle_kib) / MANY as f64, crowd.heard(all));
-        let [idle, with, far] = [0, MANY, 100_000].map(|count| (idle_kib + each_kib * count as f64) * 1.024e-3);
+        let (percent, all_kib, heard) = (before.since_s() * 100.0 / WATCH.as_secs_f64(), kib(), crowd.heard(0..MANY));
+        let each_kib = (all_kib - first_kib) / (MANY - FIRST) as f64;
+        let far_kib = all_kib + each_kib * (100_000 - MANY) as f64;
+        let [idle, with, far] = [idle_kib, all_kib, far_kib].map(|kib| kib * 1.024e-3);
         let (name, silence_s, lost) = (build.name, heard.silence_s, heard.lost);
         println!(
             "| {name} | {idle:.0} | {with:.0} | {each_kib:.2} | {far:.0} | {percent:.0} | {silence_s:.2} | {lost} |"
