@@ -6,7 +6,7 @@ use std::{
     ops::Bound::{Excluded, Included},
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
 };
 
 use autoradio_cluster::trust::now_ms;
@@ -81,12 +81,21 @@ pub(crate) struct Attendance {
     audience: Audience,
     key: Key,
     order: oneshot::Receiver<Order>,
+    /// One that came while its task was forgotten.
+    taken: Option<Order>,
 }
 
 impl Attendance {
     /// Whether an order waits.
     pub(crate) fn has_order(&self) -> bool {
-        !self.order.is_empty()
+        self.taken.is_some() || !self.order.is_empty()
+    }
+
+    /// Lets go of the task that awaited it, whose memory its waker would keep.
+    pub(crate) fn forget_task(&mut self) {
+        if let Poll::Ready(order) = Pin::new(&mut *self).poll(&mut Context::from_waker(Waker::noop())) {
+            self.taken = Some(order);
+        }
     }
 }
 
@@ -94,6 +103,9 @@ impl Future for Attendance {
     type Output = Order;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Order> {
+        if let Some(order) = self.taken.take() {
+            return Poll::Ready(order);
+        }
         Pin::new(&mut self.order).poll(cx).map(|order| order.unwrap_or(Order::Disconnect))
     }
 }
@@ -109,7 +121,7 @@ impl Audience {
     pub(crate) fn attend(&self, mount: &MountName, session: Arc<Session>) -> Attendance {
         let ((sender, order), key) = (oneshot::channel(), (mount.clone(), session.id));
         self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, order: Some(sender) });
-        Attendance { audience: self.clone(), key, order }
+        Attendance { audience: self.clone(), key, order, taken: None }
     }
 
     /// Tells that orders were given: for who has many listeners, and awaits none of them.

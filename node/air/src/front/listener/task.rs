@@ -16,7 +16,7 @@ use crate::{
     context::Context,
     front::{FrontError, carry_over, connection::Front, liveness, transport::Transport},
     handover::Role,
-    onair::{Chunk, Listening, Order},
+    onair::{Attendance, Chunk, Listening, Order},
 };
 
 /// How long a player may take nothing, since it pauses.
@@ -50,6 +50,7 @@ pub(super) async fn serve(
             () = async { Box::pin(sleep(ASK_EVERY)).await }, if is_probe && !listener.is_transcoder => break Ended::Gone,
             ran = listener.run(&front, &mut stream, may_be_row, is_usual) => match (ran, stream) {
                 (Ok(entry), Transport::Plain(socket)) => {
+                    attendance.iter_mut().for_each(Attendance::forget_task);
                     listener.attendance = attendance;
                     return Ok(entry.enter(ctx, socket, listener)?);
                 }
