@@ -254,6 +254,8 @@ async fn open(
             request.answer(&answer).await?;
             break;
         }
+        // From now on it counts as silent, not from its first request.
+        drop(request.guest.work());
         short::write_kept(&mut request, answer).await?;
         (stream, guest, read) = (request.stream, request.guest, request.rest);
     }

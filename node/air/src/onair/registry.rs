@@ -84,6 +84,7 @@ impl OnAir {
         drop(mounts);
         if let Some(former) = former {
             former.end();
+            self.tell_sealed();
         }
         live
     }

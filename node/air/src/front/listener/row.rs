@@ -32,7 +32,7 @@ impl Row {
             // It came in its burst.
             return true;
         }
-        if !progress.can_follow(chunk) {
+        if progress.number + 1 != number || !progress.can_follow(chunk) {
             return false;
         }
         progress.go_on(chunk);

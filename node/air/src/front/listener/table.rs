@@ -35,11 +35,13 @@ pub(super) struct Table {
     lines: BTreeMap<LineId, Line>,
     /// Tells, by their keys, of sockets that have something to read. Players say nothing, so that this is most often their end.
     sockets: Poll,
+    /// Rows that were seen to so far, of whichever lines: many small ones must not hold up more than one large one.
+    turns: usize,
 }
 
 impl Table {
     pub(super) fn new(front: Front) -> io::Result<Self> {
-        Ok(Self { front, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()? })
+        Ok(Self { front, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()?, turns: 0 })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -74,14 +76,13 @@ impl Table {
 
     /// Goes through these rows; those of which `is_usual` says no get tasks.
     async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
-        for (turn, some) in keys.chunks(ROWS_AT_ONCE).enumerate() {
-            if turn > 0 {
-                yield_now().await;
+        for key in keys {
+            if !is_usual(&mut self.rows[key]) {
+                self.remove(key).into_task(&self.front);
             }
-            for &key in some {
-                if !is_usual(&mut self.rows[key]) {
-                    self.remove(key).into_task(&self.front);
-                }
+            self.turns = (self.turns + 1) % ROWS_AT_ONCE;
+            if self.turns == 0 {
+                yield_now().await;
             }
         }
     }

@@ -127,9 +127,10 @@ impl Listening {
         }
     }
 
-    /// Whether no chunk has come after `number`.
+    /// Whether no chunk has come after `number`, and one may.
     pub(crate) fn is_newest(&self, number: u64) -> bool {
-        matches!(self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
+        !self.sealed.look(|sealed| sealed.ended)
+            && matches!(self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
     }
 
     /// Equal for all who are sent the same chunks.
