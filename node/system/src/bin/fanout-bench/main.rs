@@ -7,6 +7,7 @@
 mod crowd;
 mod floor;
 mod goals;
+mod hls;
 mod listeners;
 mod server;
 mod short;
@@ -20,7 +21,7 @@ use crate::{goals::Goals, server::Build};
 /// Longer than any node runs here, beside the measured time.
 const SOUND_S: u32 = 150;
 const USAGE: &str =
-    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short] [--listeners N] [--seconds N]";
+    "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls] [--listeners N] [--seconds N]";
 
 type Part = fn(&Bench, &mut Goals);
 
@@ -53,8 +54,13 @@ fn main() -> ExitCode {
             _ => panic!("{USAGE}"),
         }
     }
-    let parts: [(_, Part); 4] =
-        [("cost", listeners::cost), ("many", listeners::many), ("crowd", listeners::crowd), ("short", short::measure)];
+    let parts: [(_, Part); 5] = [
+        ("cost", listeners::cost),
+        ("many", listeners::many),
+        ("crowd", listeners::crowd),
+        ("short", short::measure),
+        ("hls", hls::measure),
+    ];
     let parts: Vec<_> = parts.into_iter().filter(|(name, _)| only.as_ref().is_none_or(|only| only == name)).collect();
     assert!(!parts.is_empty(), "{USAGE}");
     bench.sound = Encoding::Mp3.make_file(folder.path(), SOUND_S + bench.seconds);

@@ -1,0 +1,69 @@
+//! What listeners of HLS cost, beside as many that keep their connection.
+
+use std::{
+    io::{Read, Write},
+    net::TcpStream,
+    time::{Duration, Instant},
+};
+
+use autoradio_media::hls::SEGMENT_S;
+
+use crate::{
+    Bench,
+    crowd::{Crowd, address},
+    goals::{Goals, table},
+    server::{MOUNT, Running, Server},
+};
+
+const LISTENERS: usize = 1_000;
+/// Each asks for the playlist so often, and then for its new segments.
+const ROUND: Duration = Duration::from_secs(SEGMENT_S);
+/// Rounds that are measured, with listeners and without.
+const ROUNDS: u32 = 4;
+
+/// Two nodes in the same seconds.
+pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
+    let nodes = [(); 2].map(|()| Running::node(&bench.builds[0], &bench.sound, true));
+    let (servers, mut crowd) = (nodes.each_ref().map(|node| node.server), Crowd::new());
+    let seconds = |work: &mut dyn FnMut()| {
+        let before = servers.each_ref().map(Server::used);
+        work();
+        before.map(|used| used.since_s())
+    };
+    let idle = seconds(&mut || crowd.listen(ROUND * ROUNDS));
+    crowd.come(&servers[0], LISTENERS, ROUND / 2);
+    let (mut had, mut bytes) = (vec![None; LISTENERS], 0);
+    round(&servers[1], &mut had, &mut crowd);
+    let busy = seconds(&mut || bytes = (0..ROUNDS).map(|_| round(&servers[1], &mut had, &mut crowd)).sum());
+    let listened_s = (ROUND * ROUNDS).as_secs_f64() * LISTENERS as f64;
+    assert!(bytes as f64 / 125.0 / listened_s > 110.0, "the listeners of HLS did not get their stream");
+    let [connected, by_hls] = [0, 1].map(|at| (busy[at] - idle[at]) * 60_000.0 / listened_s);
+    table(&format!("{LISTENERS} listeners of 128 kbit/s"), &["", "processor s per 1,000 listener-minutes"]);
+    println!("| progressive | {connected:.2} |\n| HLS | {by_hls:.2} |");
+    goals.at_most("a listener of HLS, of a progressive one", by_hls / connected, 2.0);
+}
+
+/// Each listener in his turn, while the crowd listens; `had` is each one's last segment. The bytes of sound that they got.
+fn round(server: &Server, had: &mut [Option<String>], crowd: &mut Crowd) -> usize {
+    let (began, mut bytes) = (Instant::now(), 0);
+    for (listener, had) in had.iter_mut().enumerate() {
+        let playlist = String::from_utf8(get(server, listener, &format!("{MOUNT}.m3u8"))).expect("it is text");
+        let listed = playlist.lines().rev().filter(|line| line.contains(".hls/"));
+        let new: Vec<_> = listed.take_while(|uri| Some(*uri) != had.as_deref()).take(2).collect();
+        bytes += new.iter().rev().map(|uri| get(server, listener, &format!("/{uri}")).len()).sum::<usize>();
+        *had = new.first().map(|uri| (*uri).to_owned()).or(had.take());
+        crowd.listen(ROUND.mul_f64((listener + 1) as f64 / LISTENERS as f64).saturating_sub(began.elapsed()));
+    }
+    bytes
+}
+
+fn get(server: &Server, listener: usize, path: &str) -> Vec<u8> {
+    let (mut stream, mut answer) =
+        (TcpStream::connect(address(listener, server.port)).expect("it listens"), Vec::new());
+    stream
+        .write_all(format!("GET {path} HTTP/1.1\r\nHost: a\r\nUser-Agent: bench\r\n\r\n").as_bytes())
+        .expect("it reads");
+    stream.read_to_end(&mut answer).expect("it answers");
+    assert!(answer.starts_with(b"HTTP/1.0 200"), "{}", String::from_utf8_lossy(&answer));
+    answer
+}
