@@ -11,8 +11,8 @@ from process import output, within
 
 PACKAGES = "chromium firefox-esr webkit2gtk-driver ffmpeg mpv gstreamer1.0-tools vlc-bin icecast2"
 KINDS = {"kill -9": Hosts.kill, "power off": Hosts.power_off, "drain and stop": Hosts.drain}
-# Longer than any player's buffer lasts.
-DEAD_S = 14
+# The host is away for two segments, and longer than players' buffers last is listened for what comes of it.
+DEAD_S, HEARD_S = 9, 14
 
 
 def main():
@@ -28,12 +28,13 @@ def main():
             died_at = time.monotonic()
             die(hosts)
             time.sleep(DEAD_S)
+            hosts.revive()
+            time.sleep(max(0, died_at + HEARD_S - time.monotonic()))
             fates = {player.name: player.since(died_at) for player in everybody}
             for name, fate in fates.items():
                 heard[kind][name].append(fate)
             said = [f"{name} {silent:.1f} s, {breaks} breaks" for name, (silent, breaks) in fates.items() if silent or breaks]
             print(f"{number}, {kind}: {'; '.join(said) or 'nobody heard it'}", flush=True)
-            hosts.revive()
             anew = [player for player in everybody if player.stays or not player.plays()]
             for player in anew:
                 player.begin_anew()

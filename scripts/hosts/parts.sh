@@ -61,6 +61,16 @@ part_air() {
     make_sound
     follow README.md 'A mount, an encoder, a listener'
     hear http://radio.example.org/live.mp3
+    step "radioctl send as a service, with the example's settings"
+    local live=$password
+    as_reader 1 'radioctl create-mount /studio.mp3'
+    run 3 "install -d /etc/autoradio/send && sed 's/live.mp3/studio.mp3/; s/=PASSWORD/=$password/; s/^#LISTEN=.*/LISTEN=0.0.0.0:8100/' \
+        /usr/share/doc/autoradio-server/examples/send.env >/etc/autoradio/send/studio.env && systemctl start autoradio-send@studio"
+    await you "ffmpeg -v error -re -i show.flac -t 3 -content_type audio/mpeg -f mp3 icecast://source:$password@host3:8100/studio.mp3"
+    await 3 'journalctl --unit=autoradio-send@studio --output=cat' 'on air at host'
+    run 3 'systemctl stop autoradio-send@studio && rm -r /etc/autoradio/send && radioctl delete-mount --yes /studio.mp3'
+    password=$live
+    hear http://radio.example.org/live.mp3.m3u8
     follow README.md DNS
     await you 'dig +tcp +short @host2 host3.radio.example.org' '^192.0.2.3$'
 }
