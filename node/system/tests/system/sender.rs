@@ -203,9 +203,6 @@ fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_pow
     };
     let listeners: Vec<_> = streams.iter().map(listen).collect();
     wait_until("all hear", LIMIT, || listeners.iter().all(|listener| !listener.heard().is_empty()).then_some(()));
-    // A request that is under way would wait for ffmpeg's own time limit, and it has none.
-    let is_quiet = || cluster.testbed.exec(Host::Client, &["ss", "-Htp", "dst", "10.77.0.1"]);
-    wait_until("none asks", LIMIT, || (!String::from_utf8_lossy(&is_quiet().stdout).contains("ffmpeg")).then_some(()));
     cluster.testbed.script(&["unplug", "1"]);
     let had: Vec<_> = listeners.iter().map(|listener| listener.heard().len()).collect();
     for ((listener, (.., made)), had) in listeners.iter().zip(&streams).zip(had) {
