@@ -1,5 +1,6 @@
 """The deaths of docs/hls.md; scripts/deaths gives it a folder, and hosts."""
 
+import os
 import sys
 import time
 from pathlib import Path
@@ -12,7 +13,8 @@ from process import output, within
 PACKAGES = "chromium firefox-esr webkit2gtk-driver ffmpeg mpv gstreamer1.0-tools vlc-bin icecast2"
 KINDS = {"kill -9": Hosts.kill, "power off": Hosts.power_off, "drain and stop": Hosts.drain}
 # The host is away for two segments, and longer than players' buffers last is listened for what comes of it.
-DEAD_S, HEARD_S = 9, 14
+DEAD_S = int(os.environ.get("DEAD_S", 9))
+HEARD_S = DEAD_S + 5
 
 
 def main():
