@@ -19,7 +19,7 @@ use super::{
     admission::{check_mount, refusal_for},
     connection::{Front, Request},
     date,
-    listener::hold::{has_silent_source, hold_of, is_heard, may_be_old},
+    listener::hold::{hold_of, is_heard, is_held, may_be_old},
     playlist,
 };
 use crate::{
@@ -165,9 +165,9 @@ async fn send(
             continue;
         }
         let silent = live.silent_for().unwrap_or_default().min(joined.elapsed());
-        let is_held = silent <= hold_of(ctx, mount).max(WRITE_EVERY * 2) || has_silent_source(ctx, mount, silent);
+        let stays = silent <= WRITE_EVERY * 2 || is_held(ctx, mount, silent);
         // A page says nothing after its request: whatever ends the wait is its end.
-        if !is_held || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_EVERY, stream.read_u8()).await.is_ok() {
+        if !stays || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_EVERY, stream.read_u8()).await.is_ok() {
             return Ok(());
         }
     }

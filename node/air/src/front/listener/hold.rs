@@ -55,12 +55,12 @@ pub(in crate::front) fn may_be_old(ctx: &Context, mount: &MountName) -> bool {
 }
 
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
-pub(in crate::front) fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
+fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }
 
 /// Whether listeners stay that have heard nothing for so long.
-pub(super) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
+pub(in crate::front) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent)
 }
 
