@@ -8,7 +8,7 @@ use crate::{
     dj::{DjCommand, SourceCommand},
     duration, exit,
     files::FileCommand,
-    keep::{NodeCommand, RaftCommand},
+    members_and_backups::{NodeCommand, RaftCommand},
     mount_settings::{SETTINGS, Settings, TranscodeArgs},
     ops::OpsCommand,
     send::{self, SendArgs},

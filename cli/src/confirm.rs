@@ -14,7 +14,7 @@ use crate::{
     dj::{DjCommand, SourceCommand},
     error::CliError,
     files::FileCommand,
-    keep::NodeCommand,
+    members_and_backups::NodeCommand,
     ops::OpsCommand,
 };
 

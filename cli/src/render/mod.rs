@@ -2,7 +2,7 @@
 
 mod dj;
 mod files;
-mod keep;
+mod members_and_backups;
 mod mount;
 mod ops;
 mod people;
@@ -18,7 +18,7 @@ pub(crate) mod example;
 
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use files::files;
-pub(crate) use keep::{left, nodes, recovery, removed, restored};
+pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, is_on_air, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
 pub(crate) use people::{added, audit, renewed, users};

@@ -6,8 +6,9 @@
 //! (the local Icecast) and `tap` (a mount log as it is fed it).
 
 mod child;
-mod clock;
+mod chunk_clock;
 mod context;
+mod duration_metric;
 mod fabric;
 mod fallback;
 mod front;
@@ -27,11 +28,11 @@ mod relay;
 mod report;
 mod show_keeper;
 mod tap;
-mod timer;
 mod transcode;
 mod transcoders;
 
 pub use context::{Config, Context, ProgramMode};
+pub use duration_metric::{Samples, Timer};
 pub use fabric::Fabric;
 pub use hls_listeners::HlsListeners;
 pub use https_ports::HttpsPorts;
@@ -40,5 +41,4 @@ pub use icecast_state::{SharedState, State};
 pub use metrics::Metrics;
 pub use parts::start;
 pub use report::{Announced, Events, Reporter};
-pub use timer::{Samples, Timer};
 pub use transcoders::Transcoders;

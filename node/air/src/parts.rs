@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 
 use crate::{
-    clock,
+    chunk_clock,
     context::Context,
     fabric::{self, Fabric},
     fallback, front,
@@ -28,7 +28,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     let icecast = icecast::start(ctx)?;
     let addresses = front::start(&claims, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
     tracing::info!(?addresses, "taking sources and listeners");
-    ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(clock::keep_time(ctx, stop)));
+    ctx.lasting.keep("the clock of listeners", ctx.clone(), |ctx, stop| Box::pin(chunk_clock::keep_time(ctx, stop)));
     ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
     ctx.lasting.keep("the announcer of events", ctx.clone(), |ctx, stop| Box::pin(report::announce(ctx, stop)));
     ctx.lasting.keep("the keeper of shows", ctx.clone(), |ctx, stop| Box::pin(show_keeper::keep(ctx, stop)));

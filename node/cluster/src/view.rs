@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_policy::{
     ClusterView,
-    chronicle::{Chronicle, Line},
+    cluster_log::{Chronicle, Line},
     reach::Told,
 };
 use autoradio_store::RaftStatus;

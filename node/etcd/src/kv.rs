@@ -20,8 +20,8 @@ use super::{
     header,
     limits::{DELETE_PIECE, REQUEST_MAX_BYTES},
     long_reads::{LongReads, SHORT},
+    response_budget::{Place, Shelf, of_answer, of_range},
     responses,
-    shelf::{Place, Shelf, of_answer, of_range},
 };
 
 pub(super) struct KvService {

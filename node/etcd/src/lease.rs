@@ -16,8 +16,8 @@ use super::{
     error::{EtcdError, from_raft, from_refusal},
     header, header_now,
     limits::{ANSWERS_QUEUED, SEND_TIMEOUT},
+    response_budget::Shelf,
     responses::misfit,
-    shelf::Shelf,
 };
 
 /// A lease that there is not has this time to live.

@@ -31,8 +31,8 @@ mod observe;
 mod queue;
 mod reauthorise;
 mod require_leader;
+mod response_budget;
 mod responses;
-mod shelf;
 mod snapshot;
 mod subscribers;
 pub mod v2;
@@ -75,7 +75,7 @@ pub fn add_services(routes: Routes, context: &Context) -> Routes {
     let (most, naming) = (limits::MESSAGE_MAX_BYTES, limits::NAMING_MAX_BYTES);
     let (raft, stop, tasks) = (context.raft.clone(), context.stop.clone(), context.tasks.clone());
     let led = RequireLeader { raft: raft.clone() };
-    let (shelf, long) = (shelf::Shelf::default(), long_reads::LongReads::new(raft.clone()));
+    let (shelf, long) = (response_budget::Shelf::default(), long_reads::LongReads::new(raft.clone()));
     let kv = kv::KvService { raft: raft.clone(), shelf: shelf.clone(), long: long.clone() };
     let kv = KvServer::new(kv).max_decoding_message_size(most);
     let watch = watch_server::WatchServer::new(watch::WatchService { context: context.clone() });

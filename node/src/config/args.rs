@@ -233,6 +233,6 @@ pub struct KeepingOptions {
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub autopilot: Option<String>,
     /// How many snapshots of former nights are kept in the data folder; 0 for none.
-    #[arg(long, value_name = "NUMBER", default_value_t = super::keeping::NIGHTLY_DEFAULT)]
+    #[arg(long, value_name = "NUMBER", default_value_t = super::retention::NIGHTLY_DEFAULT)]
     pub nightly_snapshots: u32,
 }

@@ -8,11 +8,11 @@ mod facts;
 mod files;
 mod host_name;
 mod https;
-mod keeping;
+mod initial_cluster;
 mod layers;
-mod listed;
 mod reporting;
 mod resolve;
+mod retention;
 #[cfg(test)]
 pub(crate) mod sample;
 pub mod toml_file;
@@ -24,10 +24,10 @@ pub use environment::with_environment;
 pub use facts::Facts;
 pub use files::EnvironmentFiles;
 pub use https::Https;
-pub use keeping::Keeping;
 pub use layers::{Layers, read_again};
 pub use reporting::{Addresses, Reporting, Statsd};
 pub use resolve::{ConfigError, resolve};
+pub use retention::Keeping;
 
 use std::{
     net::{IpAddr, SocketAddr},

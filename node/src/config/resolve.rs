@@ -54,8 +54,9 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
     let scheme = if list.contains("=http://") { Scheme::Http } else { Scheme::Https };
     let default_peer_urls = vec![scheme.of(&SocketAddr::new(peer_ip, peer_port).to_string())];
     let clients = client_tls::resolve(options, facts, peer_ip)?;
-    let initial_cluster = super::listed::initial_cluster(list)?;
-    let (name, peer_urls) = super::listed::own(options, facts, &initial_cluster, given_peer_urls, default_peer_urls)?;
+    let initial_cluster = super::initial_cluster::initial_cluster(list)?;
+    let (name, peer_urls) =
+        super::initial_cluster::own(options, facts, &initial_cluster, given_peer_urls, default_peer_urls)?;
     let places = places(listeners.value, facts.open_files)?;
     Ok(Config {
         name,
@@ -90,7 +91,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         heartbeat: autoradio_store::Options::HEARTBEAT,
         election: autoradio_store::Options::ELECTION,
         level: autoradio_machine::Level::KNOWN,
-        keeping: super::keeping::resolve(&options.keeping)?,
+        keeping: super::retention::resolve(&options.keeping)?,
         reporting: options.reporting.clone(),
         client_tls: clients.tls,
     })

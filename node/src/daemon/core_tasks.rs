@@ -7,7 +7,7 @@ use autoradio_cluster::{
     peer::{Loads, OwnLoad},
     raft, server, view,
 };
-use autoradio_policy::{ClusterView, chronicle::Chronicle};
+use autoradio_policy::{ClusterView, cluster_log::Chronicle};
 use autoradio_process::{connection_limits::ConnectionLimits, lasting::Lasting};
 use autoradio_store::RaftStatus;
 use autoradio_watched::News;

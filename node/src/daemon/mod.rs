@@ -7,6 +7,7 @@ mod copied_folder_mark;
 mod core_tasks;
 mod error;
 mod etcdctl_authority;
+mod fd_store;
 mod folder;
 mod founding;
 mod health;
@@ -24,7 +25,6 @@ mod request_filter;
 pub(crate) mod restart_turn;
 mod setup;
 pub(crate) mod socket;
-mod succession;
 mod wrong_cluster;
 
 pub use error::StartError;

@@ -26,7 +26,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Founding, StartError, client_port, core_tasks::CoreTasks, identity, parts, ports, ready, recover, succession,
+    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, identity, parts, ports, ready, recover,
     wrong_cluster,
 };
 use crate::{config::Config, context::Context};
@@ -105,7 +105,7 @@ impl Node {
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
-        let saved = succession::receive([&config.http_listen[..], &config.https.listen].concat()).await;
+        let saved = fd_store::receive([&config.http_listen[..], &config.https.listen].concat()).await;
         let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
         config.detected.notes.iter().for_each(|note| tracing::info!("{note}"));
@@ -113,14 +113,14 @@ impl Node {
         let node = core.node;
         let started = async {
             client_port::start(&node.context, client_listeners);
-            succession::catch_up(&node.context, &saved).await;
+            fd_store::catch_up(&node.context, &saved).await;
             parts::start(&node.context, front_listeners, saved).await
         };
         if let Err(error) = started.await {
             node.stop().await;
             return Err(error);
         }
-        succession::finish();
+        fd_store::finish();
         node.context.lasting.finish("the word that this node is ready", node.context.clone(), |context, _| {
             Box::pin(ready::announce(context.clone()))
         });
@@ -143,7 +143,7 @@ impl Node {
     pub(super) async fn leave_connections(&self) {
         // While they are still served.
         self.hand_over().await;
-        if let Err(error) = succession::leave(&self.context).await {
+        if let Err(error) = fd_store::leave(&self.context).await {
             tracing::error!(%error, "listeners and sources could not be handed over; they have to connect anew");
         }
     }

@@ -2,8 +2,8 @@
 //! them. So they are the same on every node, and listeners notice nothing but another programme.
 
 mod feed;
-mod keep;
 mod playlist;
+mod reconciler;
 mod render;
 mod renditions;
 mod stand_in;
@@ -18,5 +18,5 @@ pub(crate) fn start(claims: Claims) {
             stop.run_until_cancelled(async { tokio::join!(renditions::keep(ctx), renditions::sweep(ctx)) }).await;
         })
     });
-    lasting.keep("the keeper of fallbacks", claims, |claims, stop| Box::pin(keep::keep(claims, stop)));
+    lasting.keep("the keeper of fallbacks", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
 }

@@ -8,7 +8,7 @@ use autoradio_policy::answer::Refuse;
 use subtle::ConstantTimeEq;
 use tokio::sync::mpsc;
 
-use super::renew::{Renewal, keep_renewing};
+use super::password_rehash::{Renewal, keep_renewing};
 use crate::context::Context;
 
 /// Hashes that wait to be renewed; the next login of who is left out has another go.

@@ -8,8 +8,8 @@ mod configuration;
 mod executable;
 mod feed;
 mod feeds;
-mod heard;
 mod inlet;
+mod listener_counts;
 mod reload;
 mod request;
 mod secrets;
@@ -127,8 +127,9 @@ impl Icecast {
         tap: impl Fn(&MountName) -> Option<T> + Send + Sync + 'static,
     ) {
         let own = (ctx.clone(), self.target.clone());
-        ctx.lasting
-            .keep("who hears the local Icecast", own, |(ctx, target), stop| Box::pin(heard::watch(ctx, target, stop)));
+        ctx.lasting.keep("who hears the local Icecast", own, |(ctx, target), stop| {
+            Box::pin(listener_counts::watch(ctx, target, stop))
+        });
         let places = ctx.config.places.feeds;
         ctx.lasting.keep(
             "the feeds of the local Icecast",

@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::{Mutex, RwLock};
 
-use super::awake::AwakeClock;
+use super::awake_clock::AwakeClock;
 
 mod cursor;
 mod guards;

@@ -1,7 +1,7 @@
 //! The mount logs of this node. Front, fabric, Icecast and status meet here.
 
 mod audience;
-mod awake;
+mod awake_clock;
 mod chunks;
 mod elsewhere;
 mod hls_window;
@@ -12,7 +12,7 @@ mod registry;
 mod shows;
 
 pub(crate) use audience::{AGENT_CHARS_MAX, Attendance, Audience, Order, PAGE, Session};
-pub use awake::AwakeClock;
+pub use awake_clock::AwakeClock;
 pub use chunks::{Chunk, Joined, Missed};
 pub use elsewhere::Elsewhere;
 pub(crate) use hls_window::{Listed, Window};

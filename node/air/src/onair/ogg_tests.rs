@@ -7,7 +7,7 @@ use autoradio_media::{Change, EpochStart, Frame, FrameKind, Position};
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::{Joined, LiveMount, awake::AwakeClock};
+use super::{Joined, LiveMount, awake_clock::AwakeClock};
 
 /// A page with one packet; its checksum is nobody's concern here.
 fn page(flags: u8, granule: u64, sequence: u32, packet: &[u8]) -> Vec<u8> {

@@ -12,7 +12,7 @@ use tracing_mutex::stdsync::RwLock;
 
 use super::{
     Audience, Shows,
-    awake::AwakeClock,
+    awake_clock::AwakeClock,
     live::{Listening, LiveMount},
 };
 

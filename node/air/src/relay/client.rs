@@ -21,7 +21,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use url::{Host, Url};
 
-use super::{error::FetchError, still::StillLists};
+use super::{error::FetchError, stalled_playlists::StillLists};
 use crate::origin::Body;
 
 /// A server that is asked answers within this, from another continent and with TLS too.

@@ -12,10 +12,10 @@ mod client_tests;
 mod error;
 mod fetch;
 mod hls;
-mod keep;
-mod overtake;
 mod pull;
-mod still;
+mod reconciler;
+mod stalled_playlists;
+mod takeover;
 
 pub(crate) use self::client::Client;
 use crate::origin::Claims;
@@ -23,5 +23,5 @@ use crate::origin::Claims;
 /// Sees to the mounts that are fetched from elsewhere, until the node stops.
 pub(crate) fn start(claims: Claims) {
     let lasting = claims.context().lasting.clone();
-    lasting.keep("the keeper of relays", claims, |claims, stop| Box::pin(keep::keep(claims, stop)));
+    lasting.keep("the keeper of relays", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
 }

@@ -2,7 +2,7 @@
 
 mod access_log;
 mod events;
-mod visit;
+mod request_accounting;
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -17,7 +17,7 @@ use std::{
 
 use self::access_log::AccessLog;
 pub use self::events::{Announced, Events};
-pub(crate) use self::{events::announce, visit::Visit};
+pub(crate) use self::{events::announce, request_accounting::Visit};
 use crate::Metrics;
 
 /// Where a node's events and visits go.

@@ -3,9 +3,9 @@
 
 mod abilities;
 mod claim;
-mod keep;
 mod liquidsoap;
 mod processors;
+mod reconciler;
 mod run;
 mod titles;
 
@@ -16,5 +16,6 @@ pub(crate) fn start(claims: Claims) {
     let ctx = claims.context().clone();
     let lasting = ctx.lasting.clone();
     lasting.keep("what liquidsoap can do", ctx, |ctx, stop| Box::pin(abilities::watch(ctx, stop)));
-    lasting.keep("the keeper of transcoding mounts", claims, |claims, stop| Box::pin(keep::keep(claims, stop)));
+    lasting
+        .keep("the keeper of transcoding mounts", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
 }

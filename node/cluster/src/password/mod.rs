@@ -1,9 +1,9 @@
 //! Passwords of sources and users: how they are made, hashed and checked. Those that we make are shown once.
 
+mod cache;
 mod checks;
 mod form;
-mod known;
-mod line;
+mod queue;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 

@@ -63,7 +63,7 @@ struct Keeper {
 }
 
 /// Keeps looking until `stop`.
-pub(super) async fn keep(claims: &Claims, stop: CancellationToken) {
+pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let ctx = claims.context();
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(EVERY);
