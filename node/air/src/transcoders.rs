@@ -132,14 +132,13 @@ mod tests {
 
     use autoradio_policy::head::{HeadResult, parse_head};
     use autoradio_process::open_files::Places;
-    use base64::Engine;
 
     use super::*;
     use crate::context::ProgramMode;
 
     fn head(user: &str, password: &str) -> RequestHead {
-        let both = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
-        let text = format!("SOURCE /a HTTP/1.0\r\nAuthorization: Basic {both}\r\nUser-Agent: {password}\r\n\r\n");
+        let both = autoradio_policy::head::basic_authorization(user, password);
+        let text = format!("SOURCE /a HTTP/1.0\r\nAuthorization: {both}\r\nUser-Agent: {password}\r\n\r\n");
         let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
         head
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::{
     Engine, alphabet,
-    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
+    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
 };
 
 use crate::charset::to_text;
@@ -180,6 +180,12 @@ impl RequestHead {
             .filter(|(n, _)| n == name)
             .any(|(_, value)| value.split(',').any(|item| item.trim().eq_ignore_ascii_case(token)))
     }
+}
+
+/// The value of an `Authorization` header with these credentials (RFC 7617).
+#[must_use]
+pub fn basic_authorization(user: impl AsRef<[u8]>, password: impl AsRef<[u8]>) -> String {
+    format!("Basic {}", STANDARD.encode([user.as_ref(), password.as_ref()].join(&b':')))
 }
 
 /// The first of these headers that has this (lower-case) name.

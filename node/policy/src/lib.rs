@@ -18,6 +18,7 @@ pub mod fallback;
 pub mod fitness;
 pub mod followers;
 pub mod forwarded;
+pub mod framing;
 pub mod head;
 pub mod health;
 pub mod hls;

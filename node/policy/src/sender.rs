@@ -5,7 +5,6 @@
 use std::{collections::BTreeMap, fmt::Write, net::SocketAddr};
 
 use autoradio_machine::{Member, MountName, SenderTurn};
-use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -13,7 +12,7 @@ use crate::{
     ClusterView,
     balance::url_path,
     fitness::fitness,
-    head::{MAX_ICE_VALUE_BYTES, RequestHead, bounded_text},
+    head::{MAX_ICE_VALUE_BYTES, RequestHead, basic_authorization, bounded_text},
     route::STREAM_PREFIX,
 };
 
@@ -51,11 +50,11 @@ impl Request<'_> {
     pub fn head(&self) -> String {
         let clean = |text| bounded_text(text, MAX_ICE_VALUE_BYTES);
         let mut head = format!(
-            "PUT {STREAM_PREFIX}{} HTTP/1.1\r\nHost: {}\r\nAuthorization: Basic {}\r\nUser-Agent: radioctl/{}\r\n\
+            "PUT {STREAM_PREFIX}{} HTTP/1.1\r\nHost: {}\r\nAuthorization: {}\r\nUser-Agent: radioctl/{}\r\n\
              Connection: Upgrade\r\nUpgrade: {PROTOCOL}\r\nAutoradio-Sender: {:x}.{}\r\nContent-Type: {}\r\n",
             url_path(self.mount),
             clean(self.host),
-            STANDARD.encode(format!("{}:{}", self.login.0, self.login.1)),
+            basic_authorization(self.login.0, self.login.1),
             env!("CARGO_PKG_VERSION"),
             self.sender.id,
             self.sender.turn,
@@ -72,8 +71,8 @@ impl Request<'_> {
 #[must_use]
 pub fn login_check(mount: &MountName, host: &str, (user, password): (&str, &str)) -> String {
     let query = url::form_urlencoded::Serializer::new(String::new()).append_pair("mount", mount.as_str()).finish();
-    let (host, login) = (bounded_text(host, MAX_ICE_VALUE_BYTES), STANDARD.encode(format!("{user}:{password}")));
-    format!("GET /admin/metadata?mode=updinfo&{query} HTTP/1.0\r\nHost: {host}\r\nAuthorization: Basic {login}\r\n\r\n")
+    let (host, login) = (bounded_text(host, MAX_ICE_VALUE_BYTES), basic_authorization(user, password));
+    format!("GET /admin/metadata?mode=updinfo&{query} HTTP/1.0\r\nHost: {host}\r\nAuthorization: {login}\r\n\r\n")
 }
 
 /// Who a source is, if it numbers its frames.

@@ -3,6 +3,7 @@
 pub mod accept_errors;
 pub mod backoff;
 pub mod connection_limits;
+pub mod date;
 pub mod hardware;
 pub mod inherited;
 pub mod lasting;

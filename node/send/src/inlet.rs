@@ -8,15 +8,15 @@ use autoradio_media::{
 };
 use autoradio_policy::{
     answer::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
-    chunked::ChunkedDecoder,
+    framing::Framing,
     head::{HeadResult, RequestHead, parse_head},
     relay::title_of,
     route::{NewTitle, Route, route},
     takeover::SOURCE_STALLED_MS,
 };
+use autoradio_process::date;
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use jiff::{Timestamp, fmt::rfc2822::DateTimePrinter};
 use subtle::ConstantTimeEq;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -70,10 +70,6 @@ pub(crate) async fn serve(
     }
 }
 
-fn date() -> String {
-    DateTimePrinter::new().timestamp_to_rfc9110_string(&Timestamp::now()).unwrap_or_default()
-}
-
 fn title(title: &NewTitle) -> Event {
     Event::Piece(Piece::Title(Title { text: &title.text, url: &title.url }.encode()))
 }
@@ -85,7 +81,7 @@ impl Inlet<'_> {
             Ok(Err(refuse)) => Err(refuse),
             Ok(Ok(None)) | Err(_) => return,
         };
-        let answer = answer.unwrap_or_else(|refuse| refusal(&refuse, &date(), true));
+        let answer = answer.unwrap_or_else(|refuse| refusal(&refuse, &date::now(), true));
         let written = async {
             stream.write_all(&answer).await?;
             stream.shutdown().await?;
@@ -98,8 +94,8 @@ impl Inlet<'_> {
     async fn answer(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<Vec<u8>, Refuse> {
         let own = &self.options.mount;
         match route(head) {
-            Route::Options => Ok(allowed(&date())),
-            Route::Poke => Ok(poke(&date())),
+            Route::Options => Ok(allowed(&date::now())),
+            Route::Poke => Ok(poke(&date::now())),
             Route::Source { mount, .. } if mount == *own => {
                 self.check(head, None).await?;
                 self.source(stream, head, rest).await.map(|()| Vec::new())
@@ -109,7 +105,7 @@ impl Inlet<'_> {
                 if let Some(new) = new {
                     tell(self.events, title(&new)).await;
                 }
-                Ok(metadata(METADATA_TAKEN, &date()))
+                Ok(metadata(METADATA_TAKEN, &date::now()))
             }
             Route::Bad { status, reason } => Err(Refuse::Other(status, reason)),
             _ => Err(Refuse::Other(404, format!("This is radioctl send: it takes a source for {own}, and its titles"))),
@@ -148,9 +144,11 @@ impl Inlet<'_> {
         stream.write_all(if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK }).await?;
         let station = Station { content_type: head.content_type().unwrap_or_default(), ice: head.ice() };
         let mut feed = Feed::new(station, self.events.clone());
-        let (mut body, mut icy, mut said) = (Body::of(head), head.metaint_bytes().map(IcyExtractor::new), None);
+        let (mut body, mut icy, mut said) =
+            (Framing::of(head.is_chunked(), head.content_length()), head.metaint_bytes().map(IcyExtractor::new), None);
         loop {
-            for data in body.undo(&read)? {
+            for piece in body.undo(&read).map_err(io::Error::other)? {
+                let data = read.slice(piece);
                 for part in icy.as_mut().map_or_else(|| vec![Part::Sound(data.clone())], |icy| icy.push(&data)) {
                     match part {
                         Part::Sound(sound) => feed.push(&sound).await?,
@@ -162,7 +160,7 @@ impl Inlet<'_> {
                     }
                 }
             }
-            read = if matches!(body, Body::Left(0)) { Bytes::new() } else { self.read(stream).await };
+            read = if body.has_ended() { Bytes::new() } else { self.read(stream).await };
             if read.is_empty() {
                 return Ok(feed.finish().await?);
             }
@@ -197,36 +195,4 @@ async fn read_head(stream: &mut TcpStream) -> Result<Option<(RequestHead, Bytes)
         }
     }
     Ok(None)
-}
-
-/// The framing of what an encoder sends.
-enum Body {
-    /// So many bytes.
-    Left(u64),
-    Chunked(ChunkedDecoder),
-}
-
-impl Body {
-    fn of(head: &RequestHead) -> Self {
-        // libshout says 0 and means no end.
-        let length = head.content_length().filter(|length| *length > 0).unwrap_or(u64::MAX);
-        if head.is_chunked() { Self::Chunked(ChunkedDecoder::default()) } else { Self::Left(length) }
-    }
-
-    fn undo(&mut self, raw: &Bytes) -> io::Result<Vec<Bytes>> {
-        match self {
-            Self::Left(left) => {
-                let data = raw.slice(..usize::try_from(*left).map_or(raw.len(), |left| left.min(raw.len())));
-                *left -= data.len() as u64;
-                Ok(vec![data])
-            }
-            Self::Chunked(decoder) => {
-                let decoded = decoder.push(raw).map_err(io::Error::other)?;
-                if decoded.ended {
-                    *self = Self::Left(0);
-                }
-                Ok(decoded.pieces.into_iter().map(|piece| raw.slice(piece)).collect())
-            }
-        }
-    }
 }

@@ -10,11 +10,10 @@ use std::{
 use autoradio_machine::MountName;
 use autoradio_policy::{
     answer::Refuse,
-    head::RequestHead,
+    head::{RequestHead, basic_authorization},
     icecast_xml::{Login, Verdict},
     takeover::{HolderAnswer, SOURCE_STALLED_MS},
 };
-use base64::{Engine, engine::general_purpose::STANDARD};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, sleep, timeout},
@@ -83,7 +82,7 @@ pub(super) async fn serve(front: Front, mut request: Request) -> Result<(), Fron
 
 /// What the encoder would have said to the front.
 fn headers(login: &Login) -> Vec<(String, String)> {
-    let basic = format!("Basic {}", STANDARD.encode(format!("{}:{}", login.user, login.password)));
+    let basic = basic_authorization(&login.user, &login.password);
     let agent = login.agent.clone().unwrap_or_else(|| "an encoder at Icecast".into());
     vec![("authorization".into(), basic), ("user-agent".into(), agent)]
 }

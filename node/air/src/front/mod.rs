@@ -8,7 +8,6 @@ mod admission;
 mod auth;
 mod carry_over;
 mod connection;
-mod date;
 mod error;
 mod hls;
 mod http2;
@@ -32,6 +31,7 @@ use std::net::SocketAddr;
 
 pub(crate) use error::FrontError;
 
+use autoradio_process::date;
 use tokio::net::TcpListener;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, net::SocketAddr};
 
-use base64::Engine;
+use autoradio_policy::head::basic_authorization;
 
 use super::feed::Beginning;
 use crate::child::Password;
@@ -67,8 +67,7 @@ pub(super) fn takes_titles(content_type: &str) -> bool {
 }
 
 fn basic(user: &str, password: &Password) -> String {
-    let both = format!("{user}:{}", password.reveal());
-    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both))
+    basic_authorization(user, password.reveal())
 }
 
 /// Without what would end a header line, and not too long.

@@ -1,6 +1,6 @@
 //! A source's body: unframed, of a length, or chunked.
 
-use autoradio_policy::{chunked::ChunkedDecoder, head::RequestHead};
+use autoradio_policy::{framing::Framing, head::RequestHead};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -17,16 +17,6 @@ pub(crate) struct Body {
     buffer: BytesMut,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-enum Framing {
-    /// Until the connection ends: what nearly every encoder sends.
-    Unframed,
-    /// So many bytes are left.
-    Length(u64),
-    Chunked(ChunkedDecoder),
-    Ended,
-}
-
 impl Body {
     /// The body of this request; `read` is what came with its head.
     pub(crate) fn new(head: &RequestHead, read: BytesMut) -> Self {
@@ -35,13 +25,7 @@ impl Body {
 
     /// A body that is framed as its head says.
     pub(crate) fn framed(is_chunked: bool, length: Option<u64>, read: BytesMut) -> Self {
-        let framing = match length {
-            _ if is_chunked => Framing::Chunked(ChunkedDecoder::default()),
-            // libshout says 0 and means none; a stream of no bytes is nobody's wish.
-            Some(length) if length > 0 => Framing::Length(length),
-            _ => Framing::Unframed,
-        };
-        Self { framing, buffer: read }
+        Self { framing: Framing::of(is_chunked, length), buffer: read }
     }
 
     /// The next bytes of the stream; `None` at its end.
@@ -57,7 +41,7 @@ impl Body {
                     return Ok(Some(data));
                 }
             }
-            if matches!(self.framing, Framing::Ended) {
+            if self.framing.has_ended() {
                 return Ok(None);
             }
             self.buffer.reserve(READ_BYTES);
@@ -68,33 +52,10 @@ impl Body {
     }
 
     fn undo(&mut self, raw: &Bytes) -> Result<Bytes, BodyError> {
-        match &mut self.framing {
-            Framing::Unframed => Ok(raw.clone()),
-            Framing::Ended => Ok(Bytes::new()),
-            Framing::Length(left) => {
-                let take = usize::try_from(*left).map_or(raw.len(), |left| left.min(raw.len()));
-                *left -= take as u64;
-                if *left == 0 {
-                    self.framing = Framing::Ended;
-                }
-                Ok(raw.slice(..take))
-            }
-            Framing::Chunked(decoder) => {
-                let decoded = decoder.push(raw)?;
-                if decoded.ended {
-                    self.framing = Framing::Ended;
-                }
-                match decoded.pieces.as_slice() {
-                    [] => Ok(Bytes::new()),
-                    [piece] => Ok(raw.slice(piece.clone())),
-                    pieces => {
-                        let mut joined = BytesMut::with_capacity(raw.len());
-                        pieces.iter().for_each(|piece| joined.extend_from_slice(&raw[piece.clone()]));
-                        Ok(joined.freeze())
-                    }
-                }
-            }
-        }
+        Ok(match self.framing.undo(raw)?.as_slice() {
+            [piece] => raw.slice(piece.clone()),
+            pieces => pieces.iter().map(|piece| &raw[piece.clone()]).collect::<Vec<_>>().concat().into(),
+        })
     }
 }
 

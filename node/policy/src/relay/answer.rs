@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use url::{Position, Url};
 
 use crate::{
     charset::{self, to_text},
-    head::{MAX_HEAD_BYTES, MAX_HEADERS, bounded_text, first, ice_of, mime_type},
+    head::{MAX_HEAD_BYTES, MAX_HEADERS, basic_authorization, bounded_text, first, ice_of, mime_type},
     route::{MAX_TITLE_BYTES, NewTitle},
     target::percent_decode,
 };
@@ -154,8 +153,7 @@ fn authorization(url: &Url) -> Option<String> {
         return None;
     }
     let plain = |text: &str| percent_decode(text.as_bytes()).unwrap_or_else(|| text.as_bytes().to_vec());
-    let both = [plain(url.username()), plain(url.password().unwrap_or_default())].join(&b':');
-    Some(format!("Basic {}", STANDARD.encode(both)))
+    Some(basic_authorization(plain(url.username()), plain(url.password().unwrap_or_default())))
 }
 
 /// A URL as it may be shown: without user, password and query, which may have secrets.
@@ -218,7 +216,7 @@ mod tests {
             request.starts_with("GET /live.mp3?token=secret HTTP/1.1\r\nHost: radio.example:8443\r\n"),
             "{request}"
         );
-        assert!(request.contains(&format!("\r\nAuthorization: Basic {}\r\n", STANDARD.encode("us@er:p:w"))));
+        assert!(request.contains("\r\nAuthorization: Basic dXNAZXI6cDp3\r\n"));
         assert_eq!(shown(&url), "https://radio.example:8443/live.mp3");
         assert!(!super::request(&Url::parse("http://a/").unwrap()).contains("Authorization"));
     }
