@@ -195,7 +195,13 @@ impl OggSplice {
     }
 
     fn rewrite(&mut self, data: Bytes) -> Bytes {
-        let pages = pages(&data);
+        let mut pages = pages(&data);
+        // Not in the first stream, which passes as it is.
+        if let ([only], 2..) = (&mut self.lanes[..], self.used.len())
+            && let Some(two) = pages.first().and_then(|first| only.opening(first))
+        {
+            pages.splice(..1, two);
+        }
         self.each_lane(&pages, Lane::start);
         // The first stream that is heard of says where the chain's time starts, for all of them.
         if let Some(start) = self.lanes.iter().find_map(Lane::start_us) {

@@ -55,14 +55,15 @@ impl Player {
     }
 
     /// Whether it is better off with one chain in this codec (`ogg opus …`), unless that was decided: mplayer ends at the second stream of
-    /// all but Vorbis, and libavformat hands FLAC's headers to the decoder, and shows no title for it.
+    /// all but Vorbis, libavformat hands FLAC's headers to the decoder, and shows no title for it, and VLC drops the first second of each
+    /// stream of FLAC.
     pub(super) fn stumbles(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
         let is = |name| head.user_agent().starts_with(name);
         let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));
         asked_chain(head).or(chain).is_none()
             && match is("MPlayer") {
                 true => is_one_of(&["ogg opus", "ogg flac"]),
-                false => (is("Lavf/") || is("libmpv") || is("mpv")) && is_one_of(&["ogg flac"]),
+                false => ["Lavf/", "libmpv", "mpv", "VLC/"].into_iter().any(is) && is_one_of(&["ogg flac"]),
             }
     }
 
@@ -106,6 +107,21 @@ mod tests {
             let text = format!("GET /a{query} HTTP/1.0\n{headers}\n\n");
             let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
             assert_eq!(Player::of(&head, set).one_chain, one_chain, "{text}");
+        }
+    }
+
+    #[test]
+    fn who_stumbles_over_a_codecs_chain_gets_none_unless_he_asks() {
+        for (query, agent, stumbles) in [
+            ("", "VLC/3.0.18", [false, false, true]),
+            ("", "MPlayer 1.5", [false, true, true]),
+            ("?chain=1", "MPlayer 1.5", [false; 3]),
+            ("", "curl/7", [false; 3]),
+        ] {
+            let text = format!("GET /a{query} HTTP/1.0\nUser-Agent: {agent}\n\n");
+            let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+            let codecs = ["ogg vorbis", "ogg opus", "ogg flac"];
+            assert_eq!(codecs.map(|codec| Player::stumbles(&head, None, || codec.into())), stumbles, "{text}");
         }
     }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     EpochStart, LogLimits, MountLog, Parser, Splicer,
     flac::tests::flac,
-    ogg::tests::opus,
+    ogg::tests::{OPUS_20_MS, opus, page},
     webm::testing::{audio_clusters, audio_track, header},
 };
 
@@ -83,7 +83,9 @@ fn streams() -> [(&'static str, Vec<Piece>); 3] {
     let song = |serial, title: &str| {
         [vec![Piece::Title(title.into())], pieces("audio/ogg", opus(serial, title, 6).into())].concat()
     };
-    let mut ogg = [song(7, "a"), song(17, "b")].concat();
+    // Its first page is cut in two.
+    let long = [&opus(27, "c", 0)[..], &page(0, 48_000, 27, 2, &[OPUS_20_MS; 50])].concat();
+    let mut ogg = [song(7, "a"), song(17, "b"), vec![Piece::Title("c".into())], pieces("audio/ogg", long)].concat();
     ogg.insert(4, Piece::Title("from outside".into()));
     let webm = [header(&[&audio_track(1, "A_OPUS", b"head")]), audio_clusters(0, 2)].concat();
     [("audio/ogg", ogg), ("audio/flac", pieces("audio/flac", flac(12))), ("audio/webm", pieces("audio/webm", webm))]

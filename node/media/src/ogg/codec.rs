@@ -206,6 +206,11 @@ impl Codec {
         }
     }
 
+    /// Whether granule positions count samples.
+    pub(crate) fn is_sound(&self) -> bool {
+        matches!(self, Self::Vorbis { .. } | Self::Opus { .. } | Self::Flac { .. } | Self::Speex { .. })
+    }
+
     /// The block size of a Vorbis packet; `None` for other codecs.
     pub(crate) fn block(&self, head: &[u8]) -> Option<u32> {
         match self {

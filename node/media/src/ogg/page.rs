@@ -133,16 +133,19 @@ impl Page {
                 std::iter::repeat_n(LACING_OPEN, packet.len() / usize::from(LACING_OPEN)).chain([rest])
             })
             .collect();
+        Self::laced(false, Marks { bos: false, eos: false, granule, serial, sequence }, &lacing, packets)
+    }
+
+    fn laced(continued: bool, marks: Marks, lacing: &[u8], body: &[&[u8]]) -> Self {
         let mut data = BytesMut::zeroed(HEAD_BYTES);
         data.get_mut(..CAPTURE.len()).expect("a head is longer").copy_from_slice(CAPTURE);
         *data.get_mut(AT_SEGMENTS).expect("a head is longer") = u8::try_from(lacing.len()).unwrap_or(u8::MAX);
-        data.extend_from_slice(&lacing);
-        packets.iter().for_each(|packet| data.extend_from_slice(packet));
-        let marks = Marks { bos: false, eos: false, granule, serial, sequence };
+        data.extend_from_slice(lacing);
+        body.iter().for_each(|piece| data.extend_from_slice(piece));
         // Other marks than its own, so that the checksum is made.
-        let unmarked = Marks { bos: true, ..marks };
-        let data = Self { data: data.freeze(), continued: false, marks: unmarked }.with(marks);
-        Self { data, continued: false, marks }
+        let unmarked = Marks { bos: !marks.bos, ..marks };
+        let data = Self { data: data.freeze(), continued, marks: unmarked }.with(marks);
+        Self { data, continued, marks }
     }
 
     /// The granule position; `None` where no packet ends on the page (-1), or where it makes no sense.
@@ -175,6 +178,22 @@ impl Page {
             }
         }
         pieces
+    }
+
+    /// Two pages in its place, the first with so many packets and this granule position. The second has its sequence number, so the first
+    /// has the one before. `None` unless a packet ends on each.
+    pub(crate) fn split(&self, packets: usize, granule: i64) -> Option<[Self; 2]> {
+        let lacing = self.lacing();
+        let mut ends = (1..).zip(lacing).filter(|(_, segment)| **segment != LACING_OPEN).map(|(end, _)| end);
+        let (at, _) = ends.nth(packets.checked_sub(1)?).zip(ends.next())?;
+        let (before, after) = lacing.split_at_checked(at)?;
+        let before_bytes = before.iter().map(|segment| usize::from(*segment)).sum();
+        let bodies = self.data.get(HEAD_BYTES + lacing.len()..)?.split_at_checked(before_bytes)?;
+        let first = Marks { eos: false, granule, sequence: self.marks.sequence.wrapping_sub(1), ..self.marks };
+        Some([
+            Self::laced(self.continued, first, before, &[bodies.0]),
+            Self::laced(false, Marks { bos: false, ..self.marks }, after, &[bodies.1]),
+        ])
     }
 
     /// The page with other marks and its checksum made anew; the same bytes where nothing changes.

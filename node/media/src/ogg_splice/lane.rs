@@ -8,6 +8,10 @@ use crate::{
     ogg::{Codec, Marks, Page, Stream, packet_heads},
 };
 
+/// What a chain's first page plays. Measured with VLC 3.0: with one packet its clock is set back as often as not, and a second of the
+/// programme is dropped.
+const OPENING_US: i64 = 150_000;
+
 /// One logical stream, as it comes in and as it goes out.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Lane {
@@ -97,6 +101,23 @@ impl Lane {
     /// Has the next page's sound begin at 0.
     pub(super) fn restart_time(&mut self) {
         (self.end, self.last_block, self.offset, self.start) = (None, None, None, None);
+    }
+
+    /// Two pages in place of the first with sound, of which the first is short: VLC is silent for as long as a chain's first page plays.
+    pub(super) fn opening(&mut self, page: &Page) -> Option<[Page; 2]> {
+        if self.end.is_some() || page.marks.serial != self.serial_in || page.marks.eos {
+            return None;
+        }
+        let (codec, heads) = (&self.stream.codec, packet_heads(std::iter::once(page)));
+        let least_units = codec.units_in(OPENING_US)?;
+        let packets = (1..heads.len()).find(|packets| codec.units_of(&heads[..*packets], None) >= least_units)?;
+        let (first, rest) = heads.split_at_checked(packets)?;
+        let rest_units = codec.units_of(rest, codec.block(first.last()?));
+        let granule = page.granule()?.checked_sub(rest_units)?;
+        let two =
+            page.split(packets, granule).filter(|_| codec.is_sound() && granule >= codec.units_of(first, None))?;
+        self.sequence_offset = None;
+        Some(two)
     }
 
     /// An empty page that ends the stream, if it had sound.

@@ -57,6 +57,21 @@ fn a_title_within_an_epoch_begins_a_chain_and_the_same_one_does_not() {
     assert_eq!(kinds, [true, false, false, false, false, false, true, false, false]);
 }
 
+/// VLC was silent for a second after each title.
+#[test]
+fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
+    let mut log = log();
+    let head = [page(2, 0, 8, 0, &[&opus_head(2, 56)]), page(0, 0, 8, 1, &[&opus_tags("b")])].concat();
+    let sound = [1, 2].map(|n| page(0, 48_000 * i64::from(n), 8, n + 1, &[OPUS_20_MS; 50])).concat();
+    epoch(&mut log, &[&opus(7, "a", 2)[..], &head, &sound].concat().into(), 0);
+    let of_b = all_pages(&log).into_iter().filter(|page| page.marks.serial == 8).skip(2);
+    let seen: Vec<_> = of_b.map(|page| (page.marks.sequence, page.marks.granule, page.pieces().len())).collect();
+    assert_eq!(seen, [(2, 7_680, 8), (3, 48_000, 42), (4, 96_000, 50)]);
+    // The parser takes only pages whose checksum is right.
+    let whole: Bytes = log.frames().flat_map(|frame| frame.data.to_vec()).collect::<Vec<_>>().into();
+    assert_eq!(cuts(&whole).iter().map(|cut| cut.data.len()).sum::<usize>(), whole.len());
+}
+
 #[test]
 fn an_encoder_that_is_under_way_goes_on_at_the_end() {
     let mut log = log();

@@ -85,7 +85,8 @@ async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
     sender.write_all(&OPUS[pages[2]..pages[4]]).await.unwrap();
     assert_eq!(read_to(&mut player, "TITLE=Fresh").await.matches("OpusHead").count(), 2);
     for mut stream in [browser, mplayer] {
-        let mut heard = vec![0; pages[4]];
+        // The page after the title has become two.
+        let mut heard = vec![0; pages[4] + 27];
         timeout(LIMIT, stream.read_exact(&mut heard)).await.unwrap().unwrap();
         assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
         assert!(heard.ends_with(&OPUS[pages[4] - 10..pages[4]]));
