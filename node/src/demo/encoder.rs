@@ -148,6 +148,11 @@ impl Turn {
         self.left.pop_front()
     }
 
+    /// This node is tried once more.
+    pub(super) fn again(&mut self, node: SocketAddr) {
+        self.left.push_front(node);
+    }
+
     /// A connection to this node was taken, and is over.
     pub(super) fn served(&mut self, node: SocketAddr) {
         self.left = self.nodes.iter().copied().filter(|other| *other != node).chain([node]).collect();

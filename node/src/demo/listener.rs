@@ -1,6 +1,7 @@
 //! The demo's listener: plays a mount from one node and tallies its bytes.
 
 use std::{
+    io::ErrorKind,
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -80,6 +81,10 @@ pub async fn listen(nodes: Vec<SocketAddr>, mount: String, ears: Ears) {
     while let Some(node) = turn.next() {
         if let Err(error) = listen_once(node, &mount, &ears).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
+            // The encoder has not begun yet. The next node is the one that it will send to, and that will be killed.
+            if error.kind() == ErrorKind::NotFound && ears.counts().1 == 0 {
+                turn.again(node);
+            }
         }
         if ears.lock().node.take().is_some() {
             turn.served(node);
@@ -107,8 +112,11 @@ async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Res
         }
     };
     let first = String::from_utf8_lossy(&head);
-    if first.split(' ').nth(1) != Some("200") {
-        return Err(std::io::Error::other(format!("answered {:?}", first.lines().next().unwrap_or_default())));
+    let refused = |kind| std::io::Error::new(kind, format!("answered {:?}", first.lines().next().unwrap_or_default()));
+    match first.split(' ').nth(1) {
+        Some("200") => {}
+        Some("404") => return Err(refused(ErrorKind::NotFound)),
+        _ => return Err(refused(ErrorKind::Other)),
     }
     ears.connected(node);
     ears.hear(&audio);
