@@ -1,6 +1,6 @@
 //! The heads of answers that are written by hand, as Icecast writes them.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use autoradio_machine::Mount;
 
@@ -98,8 +98,11 @@ fn audio_info(ice: &BTreeMap<String, String>, wanted: &str) -> Option<String> {
 }
 
 /// A value for a header: one line, no control characters, bounded.
-fn clean(value: &str) -> String {
-    bounded_text(value, MAX_VALUE_BYTES).trim().to_owned()
+fn clean(value: &str) -> Cow<'_, str> {
+    if value.len() <= MAX_VALUE_BYTES && value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+        return value.trim_ascii().into();
+    }
+    bounded_text(value, MAX_VALUE_BYTES).trim().to_owned().into()
 }
 
 /// Why a source or listener is refused.
@@ -199,8 +202,16 @@ pub const METADATA_TAKEN: &str = "Metadata update successful";
 #[must_use]
 pub fn redirect(location: &str, date: &str, with_body: bool) -> Vec<u8> {
     let location = clean(location);
-    let body = format!("This stream is at {location}\n");
-    whole(302, "Found", date, &format!("Location: {location}\r\n"), "text/plain; charset=utf-8", &body, with_body)
+    let body = ["This stream is at ", &location, "\n"].concat();
+    whole(
+        302,
+        "Found",
+        date,
+        &["Location: ", &location, "\r\n"].concat(),
+        "text/plain; charset=utf-8",
+        &body,
+        with_body,
+    )
 }
 
 /// Sends a source elsewhere, with its method (RFC 9110 §15.4.8).
@@ -222,25 +233,22 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
 pub fn head_of_file(date: &str, content_type: &str, length_bytes: Option<usize>) -> Vec<u8> {
     let length = length_bytes.map(|bytes| format!("Content-Length: {bytes}\r\n")).unwrap_or_default();
     // ffmpeg knows `close` in small letters only. nginx would keep a stream back until its buffer is full.
-    format!(
-        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: close\r\nDate: {date}\r\nContent-Type: {content_type}\r\n{length}\
-         Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n{NOT_CACHED}\r\n"
-    )
-    .into_bytes()
+    #[rustfmt::skip]
+    let pieces = [
+        "HTTP/1.0 200 OK\r\nServer: ", SERVER, "\r\nConnection: close\r\nDate: ", date, "\r\nContent-Type: ", content_type, "\r\n", &length,
+        "Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n", NOT_CACHED, "\r\n",
+    ];
+    pieces.concat().into_bytes()
 }
 
 fn whole(status: u16, phrase: &str, date: &str, extra: &str, mime: &str, body: &str, with_body: bool) -> Vec<u8> {
-    let mut out =
-        format!("HTTP/1.0 {status} {phrase}\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\n", clean(date));
-    out.push_str(&format!(
-        "{extra}Content-Type: {}\r\nContent-Length: {}\r\n{NOT_CACHED}\r\n",
-        clean(mime),
-        body.len()
-    ));
-    if with_body {
-        out.push_str(body);
-    }
-    out.into_bytes()
+    let (status, date, mime, length) = (status.to_string(), clean(date), clean(mime), body.len().to_string());
+    #[rustfmt::skip]
+    let pieces = [
+        "HTTP/1.0 ", &status, " ", phrase, "\r\nServer: ", SERVER, "\r\nConnection: Close\r\nDate: ", &date, "\r\n", extra,
+        "Content-Type: ", &mime, "\r\nContent-Length: ", &length, "\r\n", NOT_CACHED, "\r\n", if with_body { body } else { "" },
+    ];
+    pieces.concat().into_bytes()
 }
 
 fn reason_phrase(status: u16) -> &'static str {

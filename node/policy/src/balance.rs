@@ -139,7 +139,7 @@ pub(crate) fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName
         0 | 80 => String::new(),
         port => format!(":{port}"),
     };
-    Some(format!("http://{host}{port}{}", url_path(mount)))
+    Some(["http://", &host, &port, &url_path(mount)].concat())
 }
 
 /// The mount's name as a URL's path.

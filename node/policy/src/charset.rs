@@ -48,7 +48,10 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
 
 /// Bytes as text, from somebody whose `usual` charset may be known.
 pub(crate) fn to_text(bytes: &[u8], usual: Option<&'static Encoding>) -> String {
-    of(bytes, None, usual).decode_without_bom_handling(bytes).0.into_owned()
+    match std::str::from_utf8(bytes) {
+        Ok(text) => text.to_owned(),
+        Err(_) => of(bytes, None, usual).decode_without_bom_handling(bytes).0.into_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -98,13 +98,12 @@ fn percent(part: u64, whole: u64) -> u64 {
 /// says yes to are looked at. In order of id.
 #[must_use]
 pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeId> {
-    let all: Vec<NodeId> = view.catalog.members.values().filter(|m| wanted(m)).map(|m| m.id).collect();
-    let only = |keep: &dyn Fn(NodeId) -> bool| all.iter().copied().filter(|id| keep(*id)).collect::<Vec<_>>();
+    let fit = |id| fitness(view, id).is_ok();
     let full_or_fit = |id| matches!(fitness(view, id), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull));
-    [only(&|id| fitness(view, id).is_ok()), only(&full_or_fit), only(&|id| is_alive(view, id))]
-        .into_iter()
-        .find(|tier| !tier.is_empty())
-        .unwrap_or(all)
+    let tiers: [&dyn Fn(NodeId) -> bool; 4] = [&fit, &full_or_fit, &|id| is_alive(view, id), &|_| true];
+    let all = || view.catalog.members.values().filter(|member| wanted(member)).map(|member| member.id);
+    let mut tiers = tiers.into_iter().map(|keep| all().filter(|id| keep(*id)).collect::<Vec<_>>());
+    tiers.find(|tier| !tier.is_empty()).unwrap_or_default()
 }
 
 #[cfg(test)]

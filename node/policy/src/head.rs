@@ -222,6 +222,12 @@ pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
     found
 }
 
+/// The beginning of a text, of so many characters at most.
+#[must_use]
+pub fn first_chars(text: &str, most: usize) -> &str {
+    if text.len() <= most { text } else { text.char_indices().nth(most).map_or(text, |(end, _)| &text[..end]) }
+}
+
 /// Text from outside on one line: without control characters, cut at `limit` bytes on a character's edge.
 pub(crate) fn bounded_text(text: &str, limit: usize) -> String {
     let mut out = String::with_capacity(text.len().min(limit));

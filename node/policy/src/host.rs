@@ -8,14 +8,14 @@ use autoradio_machine::Member;
 /// member has no name that could be one in DNS. A name that is in the domain already is not put into it again.
 #[must_use]
 pub fn node_host(member: &Member, domain: &str) -> Option<String> {
-    let domain = domain.trim_end_matches('.').to_ascii_lowercase();
+    let domain = Some(domain.trim_end_matches('.')).filter(|domain| !domain.is_empty())?.to_ascii_lowercase();
     let name = member.name.trim_end_matches('.').to_ascii_lowercase();
     let label = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.')).unwrap_or(&name);
-    let host = format!("{label}.{domain}");
+    let host = [label, ".", &domain].concat();
     // RFC 1035 §2.3.4: 63 bytes a label, 253 as text.
     let fits =
         |l: &str| (1..=63).contains(&l.len()) && l.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_');
-    (!domain.is_empty() && host.len() <= 253 && label.split('.').all(fits)).then_some(host)
+    (host.len() <= 253 && label.split('.').all(fits)).then_some(host)
 }
 
 /// The host of a URL, without the brackets of IPv6.

@@ -34,7 +34,7 @@ pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Resu
     if path.chars().any(char::is_control) {
         return Err("the path has control characters");
     }
-    Ok(Target { path, query: parse_query(query, usual) })
+    Ok(Target { path, query: if query.is_empty() { Vec::new() } else { parse_query(query, usual) } })
 }
 
 /// Cuts `http://host` off, if it is there (RFC 9112 §3.2.2: servers must take the absolute form).

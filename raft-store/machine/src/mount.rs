@@ -142,7 +142,8 @@ impl MountName {
         if name.len() > NAME_BYTES_MAX {
             return Err(format!("is {} bytes long; at most {NAME_BYTES_MAX} are possible", name.len()));
         }
-        let unfit = |c: char| c.is_control() || c.is_whitespace() || "?#%\\\"<>".contains(c);
+        let unfit =
+            |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#' | '%' | '\\' | '"' | '<' | '>');
         if let Some(c) = name.chars().find(|c| unfit(*c)) {
             return Err(format!("must not contain {c:?}; letters, digits and .-_ are right"));
         }

@@ -259,6 +259,11 @@ impl RaftHandle {
         self.inner.catalog.value()
     }
 
+    /// A look at the catalog without a copy of it, for what each request asks. Changes wait meanwhile.
+    pub fn with_catalog<R>(&self, look: impl FnOnce(&Catalog) -> R) -> R {
+        self.inner.catalog.look(look)
+    }
+
     /// The catalog as it changes.
     #[must_use]
     pub fn watch_catalog(&self) -> watch::Receiver<Catalog> {

@@ -55,7 +55,7 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
         Err(_) => return Err((400, "a header line is malformed")),
     };
     let headers: Vec<(String, String)> =
-        raw.iter().map(|h| (h.name.to_ascii_lowercase(), to_text(h.value, usual).trim().to_owned())).collect();
+        raw.iter().map(|h| (h.name.to_ascii_lowercase(), trimmed(to_text(h.value, usual)))).collect();
     let decoded = parse_target(target, usual).map_err(|reason| (400, reason))?;
     let head = RequestHead {
         method: to_text(method, None),
@@ -68,6 +68,10 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
     check_framing(&head)?;
     check_host(&head)?;
     Ok(Some((head, blank + line_end + 1 + length)))
+}
+
+fn trimmed(text: String) -> String {
+    if text.trim().len() == text.len() { text } else { text.trim().to_owned() }
 }
 
 /// Refuses what cannot become a request as early as it shows, e.g. a TLS hello on the plain port.
