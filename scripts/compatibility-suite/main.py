@@ -15,6 +15,7 @@ from servers import Cluster, Icecast
 PACKAGES = "icecast2 ffmpeg ezstream ices2 liquidsoap gstreamer1.0-tools butt curl mpv vlc-bin mplayer chromium"
 WORSE = "**worse:** "
 TITLES = ["SongOne", "SongTwo", "SongThree"]
+UNPAGED = ("audio/mpeg", "audio/aac", "audio/flac")
 # By so much the same player's start differs from one time to the next.
 NOISE_S = 1.0
 # What an encoder comes back with: the format before, the one after, and its options.
@@ -74,8 +75,8 @@ def start_playing(pairs, urls):
 
 def compare(servers, pairs, mount, encoder, format):
     """Three titles and a failover; gives the row's cells."""
-    # What 64 KiB play, by which listeners are behind.
-    burst_s = 23 if "kbit" in format else 8
+    # What a burst plays, by which listeners are behind.
+    burst_s = {"MP3 32 kbit/s": 19, "Vorbis 24 kbit/s": 30}.get(format, 8 if FORMATS[format][2] in UNPAGED else 11)
     sources = []
     for server in servers:
         server.prepare(mount)

@@ -12,16 +12,17 @@ from process import output, within
 
 PACKAGES = "chromium firefox-esr webkit2gtk-driver ffmpeg mpv gstreamer1.0-tools vlc-bin icecast2"
 KINDS = {"kill -9": Hosts.kill, "power off": Hosts.power_off, "drain and stop": Hosts.drain}
-# The host is away for two segments, and longer than players' buffers last is listened for what comes of it.
-DEAD_S = int(os.environ.get("DEAD_S", 9))
-HEARD_S = DEAD_S + 5
+# A host that refuses is away until each player has asked it; one that is silent for longer than a player's buffer lasts.
+DEAD_S = {kind: int(os.environ.get("DEAD_S", 24 if kind == "power off" else 7)) for kind in KINDS}
+# For so long afterwards it is listened for what comes of it.
+AFTER_S = 5
 
 
 def main():
     times, format, *wanted = [*sys.argv[1:], *["30", "AAC"][len(sys.argv) - 1 :]]
     hosts = Hosts(format)
     # As long as a mount needs until players of HLS have their full three segments.
-    time.sleep(14)
+    time.sleep(20)
     everybody = players.start(tuple(wanted))
     within(90, lambda: all(player.plays() for player in everybody))
     heard = {kind: {player.name: [] for player in everybody} for kind in KINDS}
@@ -29,9 +30,9 @@ def main():
         for kind, die in KINDS.items():
             died_at = time.monotonic()
             die(hosts)
-            time.sleep(DEAD_S)
+            time.sleep(DEAD_S[kind])
             hosts.revive()
-            time.sleep(max(0, died_at + HEARD_S - time.monotonic()))
+            time.sleep(max(0, died_at + DEAD_S[kind] + AFTER_S - time.monotonic()))
             fates = {player.name: player.since(died_at) for player in everybody}
             for name, fate in fates.items():
                 heard[kind][name].append(fate)

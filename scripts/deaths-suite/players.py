@@ -23,7 +23,8 @@ MPV = "mpv --no-config --no-ytdl --load-scripts=no --ao=pulse --quiet"
 # Given a folder, and a page.
 BROWSERS = {
     "Chromium": "chromium --headless --no-sandbox --disable-gpu --disable-background-networking --remote-debugging-port=0"
-    " --disable-features=AsyncDns,AudioServiceSandbox --autoplay-policy=no-user-gesture-required --user-data-dir={} {}",
+    # With buffers of 10 ms its sound breaks whenever this machine is busy, also where nothing dies.
+    " --audio-buffer-size=8192 --disable-features=AsyncDns,AudioServiceSandbox --autoplay-policy=no-user-gesture-required --user-data-dir={} {}",
     "Firefox": "firefox-esr --headless --no-remote --profile {} {}",
     "WebKit": "WEBKIT_DISABLE_SANDBOX_THIS_IS_DANGEROUS=1 XDG_DATA_HOME={} xvfb-run -a /usr/lib/*/webkit2gtk-4.*/MiniBrowser --autoplay-policy=allow {}",
 }

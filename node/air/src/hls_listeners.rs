@@ -17,7 +17,7 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 use crate::onair::{OnAir, PAGE, Window};
 
 /// Who has fetched nothing for so long has gone: his player has run dry.
-const GONE_AFTER: Duration = Duration::from_secs(4 * SEGMENT_S);
+const GONE_AFTER: Duration = Duration::from_secs(3 * SEGMENT_S);
 /// Players try again for half a minute when they are refused, then give up.
 const KICKED_FOR: Duration = Duration::from_secs(60);
 /// A window that nobody looks at is kept so long.

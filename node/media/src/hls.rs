@@ -15,6 +15,6 @@ pub use mark::SegmentMark;
 pub use segment::{Segment, extension};
 pub use segmenter::Segmenter;
 
-/// How long a segment plays, in seconds, give or take a packet. Players hold three: enough for a machine's death and an encoder's
-/// way to the next one.
-pub const SEGMENT_S: u64 = 4;
+/// How long a segment plays, in seconds, give or take a packet. Apple's advice; each costs a listener two connections. Players
+/// hold two or three: enough for a machine's death and an encoder's way to the next one. The nodes of a cluster have to agree on it.
+pub const SEGMENT_S: u64 = 6;

@@ -148,13 +148,13 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
         (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, LIMIT).ok())).collect();
     // As soon as it has accepted what it will.
     let mut before = 0;
-    let open = wait("it accepts no more", || {
+    let open = wait("the ports are full", || {
         let now = daemon.open_files();
         let same = now == std::mem::replace(&mut before, now);
         sleep(Duration::from_millis(300));
-        same.then_some(now)
+        // Who says nothing is accepted a second late.
+        (same && now > 300).then_some(now)
     });
-    assert!(open > 300, "the ports are full: {open}");
     assert!(open as u64 + 200 < FILES, "{open} of {FILES} are open");
     assert!(daemon.child.try_wait().unwrap().is_none());
     drop(all);

@@ -28,7 +28,7 @@ const READ: [&str; 8] =
     ["mount-name", "username", "password", "authentication", "public", "max-listeners", "fallback-mount", "relay"];
 /// What is not taken over wherever it stands, and what there is instead.
 const INSTEAD: [(&[&str], &str); 7] = [
-    (&["burst-size"], "a burst is a time here, 5 s unless edit-mount --burst says otherwise"),
+    (&["burst-size"], "a burst is a time here, 5 s or more unless edit-mount --burst says otherwise"),
     (&["on-connect", "on-disconnect", "event-bindings"], "see radioctl hook add"),
     (&["fallback-override"], "listeners always return to a source that is back"),
     (&["master-server"], "make each of its mounts with create-mount --relay"),

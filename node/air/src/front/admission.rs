@@ -67,5 +67,5 @@ pub(super) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) ->
 
 /// Whether somebody holds the mount.
 pub(super) fn has_source(ctx: &Context, mount: &MountName) -> bool {
-    ctx.raft.catalog().origins.contains_key(mount)
+    ctx.raft.with_catalog(|catalog| catalog.origins.contains_key(mount))
 }

@@ -5,11 +5,12 @@ use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc
 use autoradio_machine::MountName;
 use autoradio_process::connection_limits::{ConnectionLimits, Guest};
 use serde::Serialize;
-use tokio::net::TcpStream;
 
 use super::{
     connection::{Front, Served},
-    listener, source,
+    listener,
+    socket::Socket,
+    source,
     transport::Transport,
 };
 use crate::{
@@ -22,7 +23,7 @@ use crate::{
 pub(super) fn park(
     ctx: &Context,
     (role, mount): (Role, MountName),
-    socket: TcpStream,
+    socket: Socket,
     state: &impl Serialize,
     listening: Option<Listening>,
 ) -> io::Result<()> {
@@ -66,7 +67,7 @@ fn resume_one(
 ) -> io::Result<()> {
     let socket = std::net::TcpStream::from(socket);
     socket.set_nonblocking(true)?;
-    let (from, stream) = (socket.peer_addr()?, Transport::Plain(TcpStream::from_std(socket)?));
+    let (from, stream) = (socket.peer_addr()?, Transport::Plain(Socket::new(socket)));
     let (ctx, front) = (front.context(), front.clone());
     match connection.role {
         Role::Listener => spawn(ctx, door, from, listener::resume(front, live, stream, decode(&connection.state)?)),

@@ -129,7 +129,7 @@ impl Front {
 
     /// A mount's settings, if there is such a mount.
     pub(super) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
-        let known = || self.context().raft.catalog().mounts.get(name).cloned();
+        let known = || self.context().raft.with_catalog(|catalog| catalog.mounts.get(name).cloned());
         if let Some(mount) = known() {
             return Some(mount);
         }
@@ -183,10 +183,15 @@ pub(super) struct Request {
 
 impl Request {
     /// Writes a whole short answer and ends the connection.
-    pub(super) async fn answer(mut self, bytes: &[u8]) -> Result<(), FrontError> {
-        self.visit.answered_with(bytes);
+    pub(super) async fn answer(self, bytes: &[u8]) -> Result<(), FrontError> {
+        self.answer_with_body(bytes, &[]).await
+    }
+
+    /// The same with a body that others are sent too.
+    pub(super) async fn answer_with_body(mut self, head: &[u8], body: &[u8]) -> Result<(), FrontError> {
+        self.visit.answered_with(head, body.len());
         let may_send_more = !short::is_whole(&self.head) || !self.rest.is_empty();
-        short::write_last(&mut self.stream, bytes, may_send_more).await
+        short::write_last(&mut self.stream, head, body, may_send_more).await
     }
 
     /// Refuses.
@@ -198,17 +203,33 @@ impl Request {
 
 /// Writes a whole short answer to who may still be sending, and ends the connection.
 pub(super) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
-    short::write_last(stream, bytes, true).await
+    short::write_last(stream, bytes, &[], true).await
 }
 
-/// Serves a connection.
-pub(super) async fn serve(front: Front, stream: Transport, client: Box<Client>, guest: Arc<Guest>) {
-    let from = client.address;
-    // What reading heads needs must not be kept for as long as somebody listens.
-    let opened = Box::pin(open(front, stream, *client, guest)).await;
+/// What has become of a connection once its heads are read.
+pub(super) enum Opened {
+    /// It has ended.
+    Ended,
+    /// The same, after an answer of HLS: another will come soon.
+    EndedHls,
+    /// A request has taken it for itself.
+    Taken(Served),
+}
+
+/// Boxed: what reading heads needs must not be kept for as long as somebody listens.
+pub(super) type Opening = Pin<Box<dyn Future<Output = Result<Opened, FrontError>> + Send>>;
+
+/// Gives short answers, until the connection ends or a request comes that takes it for itself.
+pub(super) fn open(front: Front, stream: Transport, client: Client, guest: Arc<Guest>) -> Opening {
+    Box::pin(read_requests(front, stream, client, guest))
+}
+
+/// Serves a connection to its end.
+pub(super) async fn finish(from: SocketAddr, opening: Opening) {
+    let opened = opening.await;
     let served = match opened {
-        Ok(Some(served)) => served.await,
-        Ok(None) => Ok(()),
+        Ok(Opened::Taken(served)) => served.await,
+        Ok(Opened::Ended | Opened::EndedHls) => Ok(()),
         Err(error) => Err(error),
     };
     if let Err(error) = served {
@@ -216,24 +237,35 @@ pub(super) async fn serve(front: Front, stream: Transport, client: Box<Client>, 
     }
 }
 
-/// Gives short answers, until the connection ends or a request comes that takes it for itself.
-async fn open(
+/// Serves a connection.
+pub(super) async fn serve(front: Front, stream: Transport, client: Box<Client>, guest: Arc<Guest>) {
+    finish(client.address, open(front, stream, *client, guest)).await;
+}
+
+async fn read_requests(
     front: Front,
     mut stream: Transport,
     mut peer: Client,
     mut guest: Arc<Guest>,
-) -> Result<Option<Served>, FrontError> {
-    let (ctx, mut read) = (front.context(), BytesMut::new());
+) -> Result<Opened, FrontError> {
+    let (ctx, mut read, mut idle) = (front.context(), BytesMut::new(), None);
     for number in 1..=short::REQUESTS_MAX {
+        if number == 2 && !read.is_empty() {
+            leave_the_port().await;
+        }
         read.reserve(HEAD_BYTES);
-        if number > 1 && read.is_empty() && !short::another_comes(ctx, &mut stream, &mut read).await? {
+        if number > 1
+            && read.is_empty()
+            && !idle.get_or_insert_with(|| short::Idle::new(ctx)).another_comes(&mut stream, &mut read).await?
+        {
             break;
         }
         // Within TLS it is the client who speaks, not the proxy.
         let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
-        let head = timeout(HEAD_LIMIT, read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer))).await;
+        let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
+        let head = short::within(HEAD_LIMIT, "sending the head", head).await??;
         // Idle ones end here without a word, as do port scanners.
-        let (mut head, body_offset) = match head.map_err(|_| FrontError::Slow { what: "sending the head" })?? {
+        let (mut head, body_offset) = match head {
             Head::Whole { head, body_offset } => (head, body_offset),
             Head::Gone => break,
             Head::Bad { status, reason } => {
@@ -247,8 +279,11 @@ async fn open(
         let visit = Visit::begin(&ctx.reporter, client.address.ip(), &head);
         let rest = read.split_off(body_offset);
         let mut request = Request { stream, from: client.address, client, guest, head, rest, visit };
+        if let Route::Hls(mount, resource) = route {
+            return Box::pin(hls::serve(&front, request, mount, resource)).await.map(|()| Opened::EndedHls);
+        }
         let Some(answer) = short::answer(&front, &request, &route).await? else {
-            return Ok(Some(dispatch(front, request, route, read)));
+            return Ok(Opened::Taken(dispatch(front.clone(), request, route, read)));
         };
         if number == short::REQUESTS_MAX || !short::is_kept(ctx, &request) {
             request.answer(&answer).await?;
@@ -259,7 +294,13 @@ async fn open(
         short::write_kept(&mut request, answer).await?;
         (stream, guest, read) = (request.stream, request.guest, request.rest);
     }
-    Ok(None)
+    Ok(Opened::Ended)
+}
+
+/// A connection begins in the loop that accepts, and gets a task when it first waits. What is more than one plain request must not be done
+/// while all newcomers wait.
+async fn leave_the_port() {
+    tokio::task::yield_now().await;
 }
 
 enum Head {
@@ -297,6 +338,10 @@ async fn read_head(
             }
             proxied = None;
         }
+        // Charsets would be guessed.
+        if !whole.is_ascii() || whole.contains(&b'%') {
+            leave_the_port().await;
+        }
         match parse_head(whole) {
             HeadResult::Incomplete => {}
             HeadResult::Bad { status, reason } => return Ok(Head::Bad { status, reason }),
@@ -310,9 +355,10 @@ pub(super) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + S
 
 /// What a request is for. That of a source, or with a title, is read once more where its mount has a charset.
 fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
-    let catalog = front.context().raft.catalog();
-    let route = alias::resolve(&catalog, head);
+    let raft = &front.context().raft;
+    let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
     if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
+        && let catalog = raft.catalog()
         && let Some(charset) = catalog.mounts.get(mount).and_then(|mount| mount.charset.as_deref())
         && let HeadResult::Head { head: again, .. } = parse_head_in(bytes, Some(charset))
     {
@@ -334,7 +380,6 @@ fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesM
             Box::pin(listener::serve(front, request, mount, head_only, passthrough))
         }
         Route::Numbered(mount) => Box::pin(numbered::serve(front, request, mount)),
-        Route::Hls(mount, resource) => Box::pin(hls::serve(front, request, mount, resource)),
         Route::Metadata { mount, title, password } => {
             Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
         }
@@ -346,7 +391,7 @@ fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesM
             head_bytes.unsplit(rest);
             Box::pin(async move { pages::serve(&front, stream, head_bytes.freeze(), (client, head), visit).await })
         }
-        Route::Playlist { .. } => unreachable!("it has had a short answer"),
+        Route::Playlist { .. } | Route::Hls(..) => unreachable!("it has had its answer"),
     }
 }
 

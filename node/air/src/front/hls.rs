@@ -10,7 +10,8 @@ use autoradio_media::{
 use autoradio_policy::{
     answer::{Refuse, head_of_file},
     fitness::is_alive,
-    hls::{Resource, folder_uri, household, sound_of, variant_uri},
+    head::first_chars,
+    hls::{Resource, household, sound_of, variant_uri},
 };
 use autoradio_proto::peer::Fetch;
 use bytes::Bytes;
@@ -29,9 +30,9 @@ use crate::{
     onair::{AGENT_CHARS_MAX, Listed, Window},
 };
 
-/// Players begin three segments before the end; with fewer they have nothing in hand.
-const SEGMENTS_MIN: usize = 3;
-/// How long a request is held for what is on its way: a new mount's first three segments, and less than hls.js waits for a playlist.
+/// With fewer, a player has nothing in hand when it asks for the next.
+const SEGMENTS_MIN: usize = 2;
+/// How long a request is held for what is on its way: a new mount's first segments, and less than hls.js waits for its first playlist.
 const HOLD_LIMIT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -40,17 +41,17 @@ type File = (&'static str, Bytes);
 
 /// Answers one request.
 pub(super) async fn serve(
-    front: Front,
+    front: &Front,
     request: Request,
     mount: MountName,
     resource: Resource,
 ) -> Result<(), FrontError> {
     let (ctx, head, ip) = (front.context(), &request.head, request.from.ip());
-    let user_agent: String = head.user_agent().chars().take(AGENT_CHARS_MAX).collect();
+    let user_agent = first_chars(head.user_agent(), AGENT_CHARS_MAX).to_owned();
     let household = household(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
     let found = async {
         let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
-        admit(&front, &request, (&mount, &settings), household).await?;
+        admit(front, &request, (&mount, &settings), household).await?;
         file(ctx, (&mount, &settings), resource).await
     };
     let (content_type, mut body) = match found.await {
@@ -62,7 +63,7 @@ pub(super) async fn serve(
         body.clear();
     }
     let _at_work = request.guest.work();
-    request.answer(&[&answer[..], &body].concat()).await?;
+    request.answer_with_body(&answer, &body).await?;
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         ctx.metrics.sent_bytes_total.inc_by(body.len() as u64);
         ctx.hls.fetched(&mount, Fetch { household, segment, ip: ip.to_canonical().to_string(), user_agent });
@@ -107,14 +108,14 @@ async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: 
     match resource {
         Resource::Playlist => {
             let listed = listed(ctx, || window(mount), until).await?;
-            Ok((playlist::CONTENT_TYPE, playlist::media(&folder_uri(mount), &listed).into()))
+            Ok((playlist::CONTENT_TYPE, listed.playlist(mount)))
         }
         Resource::Variants => {
             let (catalog, mut variants) = (ctx.raft.catalog(), Vec::new());
             let on_air = settings.variants.iter().filter(|variant| catalog.origins.contains_key(*variant));
             for variant in std::iter::once(mount).chain(on_air) {
                 match listed(ctx, || window(variant), until).await {
-                    Ok(listed) => variants.push((variant_uri(mount, variant), listed.to_vec())),
+                    Ok(listed) => variants.push((variant_uri(mount, variant), listed.segments.clone())),
                     Err(refuse) if variant == mount => return Err(refuse),
                     Err(_) => {}
                 }
@@ -122,7 +123,7 @@ async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: 
             Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
         }
         Resource::Segment(number) => {
-            let is_near = |newest: u64| (newest.saturating_sub(1)..newest + SEGMENTS_MIN as u64).contains(&number);
+            let is_near = |newest: u64| (newest.saturating_sub(1)..=newest + SEGMENTS_MIN as u64).contains(&number);
             let segment = held(ctx, &window(mount), until, |it| it.mark.number == number, is_near).await?;
             Ok((segment.content_type(), segment.data))
         }
@@ -135,12 +136,12 @@ async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: 
 }
 
 /// What a playlist has, once that is enough to begin with.
-async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant) -> Result<Listed, Refuse> {
+async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant) -> Result<Arc<Listed>, Refuse> {
     loop {
         // Anew each time: a sibling in AAC may have been made meanwhile.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
-        if listed.len() >= SEGMENTS_MIN && is_current(ctx, &window) {
+        if listed.segments.len() >= SEGMENTS_MIN && is_current(ctx, &window) {
             return Ok(listed);
         }
         if live.live()
@@ -155,7 +156,7 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
             return Err(Refuse::Other(404, why));
         }
         if Instant::now() >= until {
-            return if listed.is_empty() { Err(not_yet()) } else { Ok(listed) };
+            return if listed.segments.is_empty() { Err(not_yet()) } else { Ok(listed) };
         }
         sleep(LOOK_EVERY).await;
     }

@@ -22,7 +22,9 @@ use tokio::{
 use super::{
     FrontError,
     connection::{Front, Request},
-    liveness, source,
+    liveness,
+    socket::Socket,
+    source,
     transport::Transport,
 };
 use crate::icecast::{Answered, Inlet, Inlets};
@@ -70,7 +72,7 @@ pub(super) async fn serve(front: Front, mut request: Request) -> Result<(), Fron
         timeout(IO_LIMIT, request.stream.write_all(answer.as_bytes())).await.map_err(io::Error::from)??;
         let answered = inlet.listen().await?;
         describe(&mut request.head, &answered);
-        (request.stream, request.rest) = (Transport::Plain(answered.stream), answered.rest);
+        (request.stream, request.rest) = (Transport::Plain(Socket::Registered(answered.stream)), answered.rest);
         source::serve(front.clone(), request, mount.clone()).await
     };
     let served = served.await;

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     context::Context,
     metrics::Counted,
-    onair::{Attendance, Joined, Listening, LiveMount, Session},
+    onair::{Attendance, Burst, Joined, Listening, LiveMount, Session},
 };
 
 mod fanout;
@@ -40,15 +40,10 @@ pub(super) use fanout::Fanout;
 use hold::{RETURN_LIMIT, hold_of, is_heard, may_be_old};
 pub(super) use progress::Progress;
 
-/// Audio that a listener gets at once unless the mount says otherwise; measured: players with less than four seconds run
-/// dry between two writes.
-const BURST: Duration = Duration::from_secs(5);
 /// What a transcoder begins with: enough for it to know the codec, and little to be heard twice when it was started anew.
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 /// How long the first frame of a mount that has a source is waited for.
 const JOIN_LIMIT: Duration = Duration::from_secs(10);
-/// Players wait for bytes, not for seconds: a burst has as many as Icecast's, unless the mount says how long it is.
-const BURST_BYTES: usize = 64 * 1024;
 /// How often TCP is asked whether a listener is still there; a probe ends then, so that nobody listens uncounted.
 const ASK_EVERY: Duration = Duration::from_secs(15);
 
@@ -231,13 +226,14 @@ async fn join(
     player: &mut Player,
     is_transcoder: bool,
 ) -> (Listening, Option<Joined>) {
-    let (burst, burst_bytes) = burst_of(settings, is_transcoder);
+    let set = settings.burst_ms.map(|ms| Duration::from_millis(ms.into()));
+    let burst = is_transcoder.then_some(TRANSCODER_BURST).or(set).map_or(Burst::Usual, Burst::Of);
     let listening = ctx.on_air.listen(mount, &ctx.raft.catalog());
     let mut listening = if player.is_probe { listening.as_probe() } else { listening };
     let format = || ctx.on_air.get(mount)?.with_log(Format::of);
     let codec = || format().map(|format| format.describe()).unwrap_or_default();
     loop {
-        listening = listening.with_one_chain(player.one_chain).with_burst_bytes(burst_bytes);
+        listening = listening.with_one_chain(player.one_chain);
         let joined = timeout(JOIN_LIMIT, listening.join(burst, may_be_old(ctx, mount))).await.ok().flatten();
         // Only now the codec is known. Chains are Ogg's: for others the log is not searched.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
@@ -245,14 +241,6 @@ async fn join(
             return (listening, joined);
         }
         player.one_chain = true;
-    }
-}
-
-/// What a listener gets at once at least, in time and in bytes.
-fn burst_of(mount: &Mount, is_transcoder: bool) -> (Duration, usize) {
-    match is_transcoder {
-        true => (TRANSCODER_BURST, 0),
-        false => mount.burst_ms.map_or((BURST, BURST_BYTES), |ms| (Duration::from_millis(ms.into()), 0)),
     }
 }
 

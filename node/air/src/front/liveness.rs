@@ -1,9 +1,12 @@
 //! Asking TCP whether the other side of a connection lives, while it sends or takes nothing.
 
-use std::{io, os::fd::AsRawFd, time::Duration};
+use std::{
+    io,
+    os::fd::{AsRawFd, BorrowedFd},
+    time::Duration,
+};
 
 use socket2::{SockRef, TcpKeepalive};
-use tokio::net::TcpStream;
 
 /// A source that is silent is probed so often, and is gone when its machine has not answered for so long.
 const SOURCE_PROBE_EVERY: Duration = Duration::from_secs(2);
@@ -13,16 +16,16 @@ const LISTENER_TRIES_MAX: u8 = 3;
 const LISTENER_UNANSWERED_MS_MAX: u32 = 30_000;
 
 /// Has a source's connection break soon after its line did.
-pub(super) fn watch_source(socket: &TcpStream) -> io::Result<()> {
-    let socket = SockRef::from(socket);
+pub(super) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
+    let socket = SockRef::from(&socket);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(SOURCE_PROBE_EVERY).with_interval(SOURCE_PROBE_EVERY))?;
     socket.set_tcp_user_timeout(Some(SOURCE_UNANSWERED_MAX))
 }
 
 /// Takes the kernel's time limit off a listener's connection: it also ends one whose player pauses, and answers all the while that it
 /// has no room. [`is_gone`] has to be asked instead.
-pub(super) fn allow_pauses(socket: &TcpStream) -> io::Result<()> {
-    SockRef::from(socket).set_tcp_user_timeout(None)
+pub(super) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
+    SockRef::from(&socket).set_tcp_user_timeout(None)
 }
 
 /// Whether a listener's machine has stopped answering.

@@ -6,6 +6,7 @@
 mod accept;
 mod admission;
 mod auth;
+mod batch;
 mod carry_over;
 mod connection;
 mod error;
@@ -20,9 +21,11 @@ mod pages;
 mod password_rehash;
 mod player;
 mod playlist;
+mod port;
 mod redirect;
 mod sender;
 mod short;
+mod socket;
 mod source;
 mod tls;
 mod transport;
@@ -57,6 +60,13 @@ pub(crate) fn start(
     carry_over::resume(&front, &door, saved);
     tls::start(&front, &door);
     for listener in listeners {
+        let listener = match listener.into_std() {
+            Ok(listener) => listener,
+            Err(error) => {
+                tracing::error!(%error, "a port for sources and listeners was lost; restart the node");
+                continue;
+            }
+        };
         let own = (front.clone(), door.clone(), listener);
         context.lasting.keep("the front of sources and listeners", own, |(front, door, listener), _| {
             Box::pin(accept::accept(front.clone(), door.clone(), listener, None))

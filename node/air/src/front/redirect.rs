@@ -38,7 +38,7 @@ pub(super) fn applies(front: &Front, request: &Request) -> bool {
 async fn is_known(front: &Front, mount: &MountName) -> bool {
     let ctx = front.context();
     match front.redirects().inlets.as_ref().filter(|_| ctx.metrics.icecast.get() == State::Running) {
-        Some(inlets) => inlets.knows_mount(ctx.raft.catalog().created(mount)).await,
+        Some(inlets) => inlets.knows_mount(ctx.raft.with_catalog(|catalog| catalog.created(mount))).await,
         None => true,
     }
 }

@@ -1,18 +1,21 @@
 //! Short answers: made whole, and written at once. After playlists, redirects and `/healthz` a connection is kept if its client wants that.
 
-use std::{io, time::Duration};
+use std::{
+    io::{self, IoSlice},
+    pin::Pin,
+    time::Duration,
+};
 
 use autoradio_policy::{
     head::{RequestHead, Version},
     route::Route,
 };
-use bytes::BytesMut;
-use socket2::SockRef;
+use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    time::timeout,
+    time::{Instant, Sleep, sleep},
 };
+use tokio_util::sync::WaitForCancellationFuture;
 
 use super::{
     FrontError,
@@ -65,10 +68,10 @@ pub(super) fn is_kept(ctx: &Context, Request { head, stream, .. }: &Request) -> 
 
 /// Writes an answer that says that its connection stays.
 pub(super) async fn write_kept(request: &mut Request, mut answer: Vec<u8>) -> Result<(), FrontError> {
-    if let Some(at) = answer.windows(CLOSE.len()).position(|line| line == CLOSE.as_bytes()) {
-        answer.splice(at..at + CLOSE.len(), KEEP.bytes());
+    if let Some(at) = answer.windows(CLOSE.len()).position(|line| line[0] == b'C' && line == CLOSE.as_bytes()) {
+        answer = [&answer[..at], KEEP.as_bytes(), &answer[at + CLOSE.len()..]].concat();
     }
-    request.visit.answered_with(&answer);
+    request.visit.answered_with(&answer, 0);
     in_time(async {
         request.stream.write_all(&answer).await?;
         request.stream.flush().await
@@ -76,19 +79,43 @@ pub(super) async fn write_kept(request: &mut Request, mut answer: Vec<u8>) -> Re
     .await
 }
 
-/// Waits for the first bytes of the next request. A hand-over does not wait for them.
-pub(super) async fn another_comes(ctx: &Context, stream: &mut Transport, read: &mut BytesMut) -> io::Result<bool> {
-    match ctx.handover.closed.run_until_cancelled(timeout(IDLE_LIMIT, stream.read_buf(read))).await {
-        Some(Ok(count)) => Ok(count? > 0),
-        Some(Err(_)) | None => Ok(false),
+/// What ends a kept connection between two requests. Made once: both are dear to set up, and cheap to look at.
+pub(super) struct Idle<'a> {
+    limit: Pin<Box<Sleep>>,
+    /// A hand-over does not wait for the next request.
+    closed: Pin<Box<WaitForCancellationFuture<'a>>>,
+}
+
+impl<'a> Idle<'a> {
+    pub(super) fn new(ctx: &'a Context) -> Self {
+        Self { limit: Box::pin(sleep(IDLE_LIMIT)), closed: Box::pin(ctx.handover.closed.cancelled()) }
+    }
+
+    /// Waits for the first bytes of the next request; one that is there already is served, whatever else is.
+    pub(super) async fn another_comes(&mut self, stream: &mut Transport, read: &mut BytesMut) -> io::Result<bool> {
+        self.limit.as_mut().reset(Instant::now() + IDLE_LIMIT);
+        tokio::select! {
+            biased;
+            count = stream.read_buf(read) => Ok(count? > 0),
+            () = &mut self.limit => Ok(false),
+            () = &mut self.closed => Ok(false),
+        }
     }
 }
 
 /// Writes an answer and ends the connection.
-pub(super) async fn write_last(stream: &mut Transport, answer: &[u8], may_send_more: bool) -> Result<(), FrontError> {
+pub(super) async fn write_last(
+    stream: &mut Transport,
+    head: &[u8],
+    body: &[u8],
+    may_send_more: bool,
+) -> Result<(), FrontError> {
     in_time(async {
-        let sent = if let Transport::Plain(socket) = stream { send_before_end(socket, answer)? } else { 0 };
-        stream.write_all(&answer[sent..]).await?;
+        let mut answer = Buf::chain(head, body);
+        if let Transport::Plain(socket) = stream {
+            answer.advance(socket.send_before_end(&[head, body].map(IoSlice::new))?);
+        }
+        stream.write_all_buf(&mut answer).await?;
         stream.shutdown().await?;
         // Closing with unread bytes resets the connection, and the client may never see the answer. So what a source sends without
         // waiting is read over for a moment, and what TLS has to say.
@@ -100,14 +127,19 @@ pub(super) async fn write_last(stream: &mut Transport, answer: &[u8], may_send_m
     .await
 }
 
-/// Sends what fits, so that its last packet waits for the end of the connection and is one with it; how much that was.
-fn send_before_end(socket: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
-    match SockRef::from(socket).send_with_flags(bytes, libc::MSG_MORE | libc::MSG_NOSIGNAL) {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
-        sent => sent,
-    }
+async fn in_time(written: impl Future<Output = io::Result<()>>) -> Result<(), FrontError> {
+    Ok(within(ANSWER_LIMIT, "taking the answer", written).await??)
 }
 
-async fn in_time(written: impl Future<Output = io::Result<()>>) -> Result<(), FrontError> {
-    Ok(timeout(ANSWER_LIMIT, written).await.map_err(|_| FrontError::Slow { what: "taking the answer" })??)
+/// Does what a client may take so long over. Mostly there is nothing to wait for, and then no clock is read.
+pub(super) async fn within<T>(
+    limit: Duration,
+    what: &'static str,
+    work: impl Future<Output = T>,
+) -> Result<T, FrontError> {
+    tokio::select! {
+        biased;
+        done = work => Ok(done),
+        () = async { sleep(limit).await } => Err(FrontError::Slow { what }),
+    }
 }

@@ -45,7 +45,7 @@ const STATION: [&str; 5] = ["name", "description", "genre", "url", "public"];
 pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
     let ctx = front.context().clone();
     if let Some(socket) = request.stream.socket() {
-        SockRef::from(socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
+        SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
         liveness::watch_source(socket)?;
     }
     let admitted = admit(&front, &request, &mount).await;

@@ -41,7 +41,7 @@ pub(super) fn start(front: &Front, door: &ConnectionLimits) {
     let ctx = front.context();
     let config = ctx.certificate.server_config();
     for &address in &ctx.config.https_listen {
-        let given = inherited::tcp_listener(address).and_then(|given| given.map(TcpListener::from_std).transpose());
+        let given = inherited::tcp_listener(address);
         let given = given.inspect_err(|error| tracing::warn!(%address, %error, "an inherited socket cannot be used"));
         let own = (front.clone(), door.clone(), config.clone(), address, given.ok().flatten());
         ctx.lasting.keep("the front by TLS", own, |(front, door, config, address, listener), stop| {
@@ -58,11 +58,11 @@ pub(super) fn start(front: &Front, door: &ConnectionLimits) {
     }
 }
 
-async fn bind(ctx: &Context, address: SocketAddr) -> TcpListener {
+async fn bind(ctx: &Context, address: SocketAddr) -> std::net::TcpListener {
     ctx.certificate.is_there().await;
     let mut backoff = Backoff::new(RETRY.0, RETRY.1);
     loop {
-        let reason = match server::bind(address) {
+        let reason = match server::bind(address).and_then(TcpListener::into_std) {
             Ok(listener) => return listener,
             Err(error) => port_owner::explain(address, error).await,
         };
@@ -78,7 +78,7 @@ async fn bind(ctx: &Context, address: SocketAddr) -> TcpListener {
 /// Serves a connection until it ends.
 pub(super) async fn serve(
     (front, door, config): (Front, ConnectionLimits, Arc<ServerConfig>),
-    (stream, from): (TcpStream, SocketAddr),
+    (stream, from): (std::net::TcpStream, SocketAddr),
     (guest, request): (Arc<Guest>, TaskTrackerToken),
 ) {
     // What a handshake needs must not be kept for as long as somebody listens.
@@ -101,12 +101,13 @@ pub(super) async fn serve(
 async fn handshake(
     ctx: &Context,
     config: Arc<ServerConfig>,
-    mut stream: TcpStream,
+    stream: std::net::TcpStream,
     from: SocketAddr,
 ) -> io::Result<(Box<Encrypted>, Box<Client>)> {
     timeout(CERTIFICATE_LIMIT, ctx.certificate.is_there())
         .await
         .map_err(|_| io::Error::other("there is no certificate"))?;
+    let mut stream = TcpStream::from_std(stream)?;
     let named = if is_trusted(&ctx.config.trusted_proxies, from.ip()) { proxied(&mut stream).await? } else { None };
     let (stream, _) = tls::accept(stream, config).await.map_err(io::Error::other)?;
     Ok((Box::new(Encrypted(stream)), Box::new(Client { is_secure: true, ..named.unwrap_or_else(|| Client::at(from)) })))

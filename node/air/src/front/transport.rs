@@ -2,6 +2,7 @@
 
 use std::{
     io,
+    os::fd::{AsFd, BorrowedFd},
     pin::Pin,
     task::{Context, Poll, Waker},
 };
@@ -12,12 +13,12 @@ use tokio::{
 };
 use tokio_rustls::server::TlsStream;
 
-use super::http2;
+use super::{http2, socket::Socket};
 
 /// What a request and its answer travel over. What is written may be held back until it is flushed.
 pub(super) enum Transport {
     /// A connection as it is.
-    Plain(TcpStream),
+    Plain(Socket),
     /// One with TLS.
     Tls(Box<Encrypted>),
     /// One of the streams of a connection.
@@ -56,16 +57,16 @@ macro_rules! inner {
 
 impl Transport {
     /// The socket, where the request has one to itself: for its options, not for its bytes.
-    pub(super) fn socket(&self) -> Option<&TcpStream> {
+    pub(super) fn socket(&self) -> Option<BorrowedFd<'_>> {
         match self {
-            Self::Plain(stream) => Some(stream),
-            Self::Tls(stream) => Some(stream.0.get_ref().0),
+            Self::Plain(socket) => socket.fd(),
+            Self::Tls(stream) => Some(stream.0.get_ref().0.as_fd()),
             Self::Http2(_) => None,
         }
     }
 
     /// The socket, where another process could go on with it.
-    pub(super) fn into_plain(self) -> Result<TcpStream, Self> {
+    pub(super) fn into_plain(self) -> Result<Socket, Self> {
         match self {
             Self::Plain(stream) => Ok(stream),
             other => Err(other),

@@ -10,7 +10,7 @@ use std::{
 use autoradio_machine::MountName;
 use autoradio_policy::icecast_xml::{LOGIN_USER, Layout};
 use autoradio_process::backoff::Backoff;
-use autoradio_watched::News;
+use autoradio_watched::{News, Watched};
 use socket2::{SockRef, Socket};
 use tokio::{
     sync::watch,
@@ -57,7 +57,8 @@ impl Inlets {
 
     /// Gives Icecast a moment to learn of a mount that was created at this revision; whether it has.
     pub(crate) async fn knows_mount(&self, created: u64) -> bool {
-        timeout(RELOAD_LIMIT, self.configured.clone().until(|revision| *revision >= created)).await.is_ok()
+        let knows = |revision: &u64| *revision >= created;
+        self.configured.look(knows) || timeout(RELOAD_LIMIT, self.configured.clone().until(knows)).await.is_ok()
     }
 
     /// Whether these are the credentials with which Icecast asks.

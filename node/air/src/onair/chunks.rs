@@ -229,7 +229,7 @@ fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position
         if burst_us == 0 || frames.clone().map(|frame| frame.data.len()).sum::<usize>() <= BURST_BYTES_MAX {
             return Some((point, frames.cloned().collect()));
         }
-        burst_us /= 2;
+        burst_us -= burst_us.div_ceil(4);
         let nearer = log.join_point(burst_us).filter(|nearer| nearer.first <= upto);
         match nearer {
             Some(nearer) => point = nearer,

@@ -1,19 +1,28 @@
 //! A mount's last segments on this node, each made once, and the playlist of them.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
+use autoradio_machine::MountName;
 use autoradio_media::{
     MountLog, Position,
-    hls::{SEGMENT_S, Segment},
+    hls::{SEGMENT_S, Segment, playlist},
 };
-use autoradio_policy::{ClusterView, hls::is_replicated};
+use autoradio_policy::{
+    ClusterView,
+    hls::{folder_uri, is_replicated},
+};
+use bytes::Bytes;
 use tokio::time::Instant;
 use tracing_mutex::stdsync::Mutex;
 
 use super::{Listening, LiveMount};
 
-/// Segments in a playlist.
-const LISTED_MAX: usize = 6;
+/// Segments in a playlist. A node that nobody has asked yet must be able to make them all of its log.
+const LISTED_MAX: usize = 4;
 /// Those that are kept: as long again after they were listed (RFC 8216 §6.2.2), and the one that is not listed yet.
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
 /// A node that does not have a segment so long after this one is not waited for: players hold two more.
@@ -22,7 +31,21 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
 const FRESH_FOR: Duration = Duration::from_millis(100);
 
 /// Segments that follow each other, up to the newest that may be listed.
-pub(crate) type Listed = Arc<[Segment]>;
+#[derive(Default)]
+pub(crate) struct Listed {
+    pub(crate) segments: Vec<Segment>,
+    /// Their playlist, and the mount under whose name it was asked for first: a sibling's is read under two.
+    playlist: OnceLock<(MountName, Bytes)>,
+}
+
+impl Listed {
+    /// The media playlist of this mount.
+    pub(crate) fn playlist(&self, mount: &MountName) -> Bytes {
+        let write = || Bytes::from(playlist::media(&folder_uri(mount), &self.segments));
+        let (whose, text) = self.playlist.get_or_init(|| (mount.clone(), write()));
+        if whose == mount { text.clone() } else { write() }
+    }
+}
 
 /// A mount's last segments. Its log is copied to this node for as long as this lives.
 pub(crate) struct Window {
@@ -35,7 +58,7 @@ pub(crate) struct Window {
 struct Made {
     /// By number, with when each was made.
     segments: BTreeMap<u64, (Instant, Segment)>,
-    listed: Listed,
+    listed: Arc<Listed>,
     looked_at: Option<Instant>,
 }
 
@@ -49,7 +72,7 @@ impl Window {
     }
 
     /// What a playlist has now.
-    pub(crate) fn listed(&self, view: &ClusterView) -> Listed {
+    pub(crate) fn listed(&self, view: &ClusterView) -> Arc<Listed> {
         self.fresh(view, |made| made.listed.clone())
     }
 
@@ -90,7 +113,7 @@ impl Made {
 
     fn list(&mut self, now: Instant, may_list: impl Fn(Position, bool) -> bool) {
         // What was listed stays so, whatever is heard of the others since.
-        let was_listed = |segment: &Segment| self.listed.last().is_some_and(|last| last.end == segment.end);
+        let was_listed = |segment: &Segment| self.listed.segments.last().is_some_and(|last| last.end == segment.end);
         let newest_first = self.segments.values().rev();
         let mut ready =
             newest_first.skip_while(|(at, it)| !was_listed(it) && !may_list(it.end, now >= *at + OVERDUE_AFTER));
@@ -105,6 +128,21 @@ impl Made {
             listed.push(segment.clone());
         }
         listed.reverse();
-        self.listed = listed.into();
+        let bounds = |segments: &[Segment]| segments.iter().map(|it| (it.mark.number, it.end)).collect::<Vec<_>>();
+        if bounds(&listed) != bounds(&self.listed.segments) {
+            self.listed = Arc::new(Listed { segments: listed, playlist: OnceLock::new() });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_media::LogLimits;
+
+    use super::*;
+
+    #[test]
+    fn a_log_has_what_is_listed_what_waits_to_be_and_what_is_open() {
+        assert!((LISTED_MAX as u64 + 2) * SEGMENT_S * 1_000_000 <= LogLimits::default().duration_us_max);
     }
 }

@@ -2,6 +2,7 @@
 
 mod audience;
 mod awake_clock;
+mod burst;
 mod chunks;
 mod elsewhere;
 mod hls_window;
@@ -13,6 +14,7 @@ mod shows;
 
 pub(crate) use audience::{AGENT_CHARS_MAX, Attendance, Audience, Order, PAGE, Session};
 pub use awake_clock::AwakeClock;
+pub use burst::Burst;
 pub use chunks::{Chunk, Joined, Missed};
 pub use elsewhere::Elsewhere;
 pub(crate) use hls_window::{Listed, Window};

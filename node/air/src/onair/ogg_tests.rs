@@ -7,7 +7,7 @@ use autoradio_media::{Change, EpochStart, Frame, FrameKind, Position};
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::{Joined, LiveMount, awake_clock::AwakeClock};
+use super::{Burst, Joined, LiveMount, awake_clock::AwakeClock};
 
 /// A page with one packet; its checksum is nobody's concern here.
 fn page(flags: u8, granule: u64, sequence: u32, packet: &[u8]) -> Vec<u8> {
@@ -49,7 +49,7 @@ async fn heard(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     let mut listeners = [live.listen(), live.listen().with_one_chain(true)];
     let (mut heard, mut numbers) = ([Vec::new(), Vec::new()], [0; 2]);
     for ((listening, heard), upto) in listeners.iter_mut().zip(&mut heard).zip(&mut numbers) {
-        let Joined { burst, number, .. } = listening.join(Duration::from_secs(5), false).await.unwrap();
+        let Joined { burst, number, .. } = listening.join(Burst::Of(Duration::from_secs(5)), false).await.unwrap();
         heard.push((count(&burst.bytes, b"OpusHead"), burst.change));
         *upto = number;
     }

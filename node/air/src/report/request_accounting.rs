@@ -9,7 +9,7 @@ use std::{
 use autoradio_machine::{MountName, Topic};
 use autoradio_policy::{
     event::{Details, Event},
-    head::{RequestHead, Version},
+    head::{RequestHead, Version, first_chars},
 };
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ impl Visit {
             from,
             began: SystemTime::now(),
             asked: None,
-            user_agent: user_agent.chars().take(FIELD_CHARS_MAX).collect::<String>().into(),
+            user_agent: first_chars(user_agent, FIELD_CHARS_MAX).into(),
             status: None,
             sent_bytes: 0,
             listener: None,
@@ -71,11 +71,11 @@ impl Visit {
         reporter.metrics.responses_total.get_or_create(&[("code", status)]).inc();
     }
 
-    /// It is answered with these bytes, which begin with a status line.
-    pub(crate) fn answered_with(&mut self, answer: &[u8]) {
+    /// It is answered with these bytes, which begin with a status line, and so many more.
+    pub(crate) fn answered_with(&mut self, answer: &[u8], more_bytes: usize) {
         let code = answer.split(|byte| *byte == b' ').nth(1);
         if let Some(status) = code.and_then(|code| str::from_utf8(code).ok()?.parse().ok()) {
-            self.answered(status, answer.len() as u64);
+            self.answered(status, (answer.len() + more_bytes) as u64);
         }
     }
 

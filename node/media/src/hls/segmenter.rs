@@ -11,7 +11,7 @@ const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
 
 /// Marks one epoch's segments, on the timeline of the epochs before.
 ///
-/// Segment N has the packets that start in the Nth four seconds of the timeline. So mounts whose timelines agree are cut alike.
+/// Segment N has the packets that start in the Nth six seconds of the timeline. So mounts whose timelines agree are cut alike.
 #[derive(Debug)]
 pub struct Segmenter {
     container: Container,
@@ -38,7 +38,9 @@ impl Segmenter {
             title: log.title().unwrap_or_default(),
         };
         let Some(mark) = log.marks().next_back() else { return it };
-        if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| !was_off_air) {
+        // A version that cut shorter segments has numbers that this timeline would reach only in months.
+        let goes_on = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
+        if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| goes_on) {
             it.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
             (it.open, it.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
         } else {

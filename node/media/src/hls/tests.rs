@@ -68,7 +68,7 @@ proptest! {
         send(&mut spliced, 1, "audio/mpeg", "A", cuts);
         send(&mut spliced, 5, "audio/mpeg", "", later);
         let data = |log| segments(log).into_iter().map(|segment| segment.data).collect::<Vec<_>>();
-        prop_assert_eq!(data(&whole).len(), 7);
+        prop_assert_eq!(data(&whole).len(), 4);
         prop_assert!(data(&whole) == data(&spliced));
         copy(&whole, &mut follower, |position| position.seq >= joins);
         prop_assert!(segments(&whole).ends_with(&segments(&follower)));
@@ -114,18 +114,18 @@ proptest! {
 #[test]
 fn a_segment_with_a_gap_is_none() {
     let (mut origin, mut follower) = (empty(), empty());
-    send(&mut origin, 1, "audio/mpeg", "", mp3(0..600, true));
-    copy(&origin, &mut follower, |position| position.seq != 200);
+    send(&mut origin, 1, "audio/mpeg", "", mp3(0..900, true));
+    copy(&origin, &mut follower, |position| position.seq != 300);
     assert_eq!(segments(&follower).iter().map(|segment| segment.mark.number).collect::<Vec<_>>(), [100, 102]);
 }
 
 #[test]
 fn frames_that_the_next_origin_never_had_are_in_no_segment() {
     let (mut dead, mut next, mut follower) = (empty(), empty(), empty());
-    send(&mut dead, 1, "audio/mpeg", "", mp3(0..170, true));
-    copy(&dead, &mut next, |position| position.seq < 160);
+    send(&mut dead, 1, "audio/mpeg", "", mp3(0..255, true));
+    copy(&dead, &mut next, |position| position.seq < 240);
     copy(&dead, &mut follower, |_| true);
-    send(&mut next, 2, "audio/mpeg", "", mp3(1_000..1_200, true));
+    send(&mut next, 2, "audio/mpeg", "", mp3(1_000..1_300, true));
     copy(&next, &mut follower, |position| position.epoch == 2);
     assert_eq!(segments(&next).len(), 2);
     assert_eq!(segments(&follower), segments(&next));
@@ -134,7 +134,7 @@ fn frames_that_the_next_origin_never_had_are_in_no_segment() {
 #[test]
 fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
     let mut log = empty();
-    send(&mut log, 1, "audio/mpeg", "", mp3(0..200, true));
+    send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     let frame = log.frames().next().cloned().unwrap();
     let first =
         |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame))[0].number;
@@ -142,29 +142,44 @@ fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
 }
 
 #[test]
+fn numbers_go_on_rising_after_an_origin_that_cut_shorter_segments() {
+    let (mut ours, mut theirs) = (empty(), empty());
+    send(&mut ours, 1, "audio/mpeg", "", mp3(0..100, true));
+    theirs.begin_epoch(ours.epoch_start(1).unwrap().clone()).unwrap();
+    for frame in ours.frames() {
+        theirs.append(frame.clone()).unwrap();
+        ours.marks().for_each(|mark| theirs.push_mark(SegmentMark { number: 150, ..mark.clone() }));
+    }
+    send(&mut theirs, 2, "audio/mpeg", "", mp3(100..400, true));
+    assert_eq!(theirs.marks().map(|mark| mark.number).collect::<Vec<_>>(), [150, 152, 153]);
+}
+
+#[test]
 fn another_format_is_a_discontinuity() {
     let mut log = empty();
-    send(&mut log, 1, "audio/mpeg", "", mp3(0..200, true));
-    send(&mut log, 2, "audio/mpeg", "", mp3(0..120, false));
+    send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
+    send(&mut log, 2, "audio/mpeg", "", mp3(0..180, false));
     insta::assert_snapshot!(playlist::media("a.hls", &segments(&log)), @r"
     #EXTM3U
     #EXT-X-VERSION:3
-    #EXT-X-TARGETDURATION:4
+    #EXT-X-TARGETDURATION:6
     #EXT-X-MEDIA-SEQUENCE:100
     #EXT-X-DISCONTINUITY-SEQUENCE:0
-    #EXTINF:4.008000,
+    #EXTINF:6.000000,
     a.hls/100.mp3
-    #EXTINF:0.792000,
+    #EXTINF:1.200000,
     a.hls/101.mp3
     #EXT-X-DISCONTINUITY
-    #EXTINF:4.032000,
+    #EXTINF:6.012000,
     a.hls/102.mp3
     ");
 }
 
 #[test]
 fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
-    let long = page(4, 250 * 960, 8, 2, &[OPUS_20_MS; 250]);
+    // Packets of two frames: a page holds no more than 255.
+    const OPUS_40_MS: &[u8] = &[OPUS_20_MS[0] | 1, 7, 7];
+    let long = page(4, 200 * 1_920, 8, 2, &[OPUS_40_MS; 200]);
     let second = [page(2, 0, 8, 0, &[&opus_head(2, 99)]), page(0, 0, 8, 1, &[&opus_tags("b")]), long].concat();
     let mut log = empty();
     send(
@@ -172,12 +187,12 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
         1,
         "audio/ogg",
         "Title",
-        Parser::new("audio/ogg").push(&[&opus(7, "a", 35)[..], &second].concat().into()),
+        Parser::new("audio/ogg").push(&[&opus(7, "a", 50)[..], &second].concat().into()),
     );
     let [first, second] = &segments(&log)[..] else { panic!("{:?}", log.marks().collect::<Vec<_>>()) };
     assert_eq!([first.duration_flicks, second.duration_flicks], [SEGMENT_S * FLICKS_PER_S; 2]);
     assert_eq!((second.mark.packet, second.mark.frame, second.mark.discontinuity), (25, second.end, 0));
     assert!(first.init.is_some() && first.init == second.init);
-    assert!(second.data.ends_with(&[b"mdat", &OPUS_20_MS.repeat(200)[..]].concat()));
+    assert!(second.data.ends_with(&[b"mdat", &OPUS_40_MS.repeat(150)[..]].concat()));
     assert!(second.data.windows(6).any(|part| part == b"\x03Title"));
 }

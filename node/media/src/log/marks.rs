@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::MountLog;
 use crate::{Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
-/// A log has ten, unless its source changes its format all the time.
+/// A log has seven, unless its source changes its format all the time.
 const MARKS_MAX: usize = 64;
 
 impl MountLog {

@@ -29,7 +29,9 @@ impl MountLog {
         self.epochs.get(at).filter(|known| known.start.epoch == epoch)
     }
 
-    pub(crate) fn container(&self, epoch: u64) -> Option<Container> {
+    /// What an epoch's frames are, if it is still known.
+    #[must_use]
+    pub fn container(&self, epoch: u64) -> Option<Container> {
         self.epoch(epoch).map(|known| known.container)
     }
 

@@ -49,9 +49,9 @@ async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waite
         sender.write_all(&frames(480..700)).await.unwrap();
         sender
     };
-    let (held, _sender) = tokio::join!(segment(one, 3), go_on);
+    let (held, _sender) = tokio::join!(segment(one, 2), go_on);
     let mut all = Vec::new();
-    for n in 0..4 {
+    for n in 0..3 {
         let body = segment(other, n).await;
         assert!(
             body.starts_with("ID3") && (n == 0 || body.contains("Nina")) && body == segment(one, n).await,
@@ -59,7 +59,7 @@ async fn segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waite
         );
         all.extend(numbers(&body));
     }
-    assert!(all.iter().copied().eq(0..613) && all.ends_with(&numbers(&held)) && held.contains("<480>"), "{all:?}");
+    assert!(all.iter().copied().eq(0..690) && all.ends_with(&numbers(&held)) && held.contains("<480>"), "{all:?}");
     let (mut page, _) = listener(cluster.context(other), &format!("/a/live?after={after}"), "").await;
     let heard = read_to(&mut page, "<699>").await;
     assert!(heard.contains("audio/mp4") && numbers(&heard).into_iter().eq(480..700), "at the very next frame");
@@ -77,7 +77,7 @@ async fn a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kic
     let here = cluster.context(0);
     let mounted = create(here, "/live", MountSettings { max_listeners: Some(3), ..MountSettings::default() }).await;
     let mut sender = source(here, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    sender.write_all(&frames(0..700)).await.unwrap();
     let first = first_listed(here, "/live", "monitor").await;
     let fetch =
         async |node, n, agent| get(cluster.context(node), &format!("/live.hls/{}.mp3", first + n), agent).await.0;

@@ -42,7 +42,7 @@ pub(super) async fn serve(
     guest: Arc<Guest>,
 ) -> Result<(), FrontError> {
     transport.socket().map(liveness::allow_pauses).transpose()?;
-    let socket = transport.socket().map(AsRawFd::as_raw_fd);
+    let socket = transport.socket().as_ref().map(AsRawFd::as_raw_fd);
     let handshake = h2::server::Builder::new()
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(u32::try_from(MAX_HEAD_BYTES).unwrap_or(u32::MAX))

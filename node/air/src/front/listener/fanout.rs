@@ -10,14 +10,16 @@ use std::{
 };
 
 use tokio::{
-    net::TcpStream,
     runtime::Handle,
     sync::mpsc,
     time::{MissedTickBehavior, interval},
 };
 
 use super::{ASK_EVERY, Listener, row::Row, table::Table};
-use crate::{context::Context, front::connection::Front};
+use crate::{
+    context::Context,
+    front::{connection::Front, socket::Socket},
+};
 
 /// More would fill no network card better, and each takes a descriptor.
 const LOOPS_MAX: usize = 16;
@@ -66,7 +68,7 @@ impl Fanout {
 
 impl Entry<'_> {
     /// Makes a listener a row.
-    pub(super) fn enter(self, ctx: &Context, socket: TcpStream, listener: Box<Listener>) -> io::Result<()> {
+    pub(super) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
         self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
         Ok(())
     }

@@ -29,11 +29,13 @@ pub(in crate::front) async fn is_heard(front: &Front, mount: &MountName, setting
             || ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent < hold)
     };
     // A claim of this node's without a source is one of its former life, in a catalog that may be as old.
-    let is_ours = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| claim.origin.node == ctx.raft.node_id());
+    let is_ours =
+        ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
     if !there() || (is_ours && ctx.on_air.get(mount).is_none_or(|live| live.source().is_none())) {
         front.catch_up().await;
+        return there();
     }
-    there()
+    true
 }
 
 /// Whether the source's node says that nothing comes, and none came here for long: who joined would hear old sound, then nothing,

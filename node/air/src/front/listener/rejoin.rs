@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use super::{Ended, JOIN_LIMIT, Listener, Progress};
 use crate::{
     context::Context,
-    onair::{Joined, Listening},
+    onair::{Burst, Joined, Listening},
 };
 
 impl Listener {
@@ -27,7 +27,7 @@ impl Listener {
 impl Progress {
     /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
     pub(super) async fn rejoin(&mut self, listening: &mut Listening, may_be_old: bool) -> Result<(), Ended> {
-        let joined = timeout(JOIN_LIMIT, listening.join(Duration::ZERO, may_be_old)).await;
+        let joined = timeout(JOIN_LIMIT, listening.join(Burst::Of(Duration::ZERO), may_be_old)).await;
         let Joined { mut burst, start: (chain, header_bytes), number } =
             joined.map_err(|_| Ended::NoSource)?.ok_or(Ended::Deleted)?;
         let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);

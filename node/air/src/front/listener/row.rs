@@ -8,7 +8,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{Listener, task};
 use crate::{
-    front::{connection::Front, transport::Transport},
+    front::{connection::Front, socket::Socket, transport::Transport},
     onair::{Attendance, Chunk},
 };
 
@@ -57,7 +57,7 @@ impl Row {
         let (Self { socket, listener, request }, own) = (self, front.clone());
         let served = async move {
             let _request = request;
-            let stream = Transport::Plain(tokio::net::TcpStream::from_std(socket)?);
+            let stream = Transport::Plain(Socket::new(socket));
             task::serve(own, stream, listener, false).await
         };
         let stop = front.context().stop.clone();

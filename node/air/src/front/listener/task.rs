@@ -102,7 +102,7 @@ impl Listener {
             write(stream, progress).await?;
             if asked_at.elapsed() >= ASK_EVERY {
                 asked_at = Instant::now();
-                if stream.socket().is_some_and(liveness::is_gone) {
+                if stream.socket().as_ref().is_some_and(liveness::is_gone) {
                     return Err(Ended::Gone);
                 }
             }
@@ -176,7 +176,7 @@ async fn write(stream: &mut Transport, progress: &mut Progress) -> Result<(), En
     for _ in 0..PAUSE_MAX.as_secs() / ASK_EVERY.as_secs() {
         match timeout(ASK_EVERY, write_out(stream, progress)).await {
             Ok(Ok(())) => return Ok(()),
-            Err(_) if !stream.socket().is_some_and(liveness::is_gone) => {}
+            Err(_) if !stream.socket().as_ref().is_some_and(liveness::is_gone) => {}
             _ => return Err(Ended::Gone),
         }
     }

@@ -5,11 +5,15 @@ use std::{
     time::Duration,
 };
 
+use autoradio_media::MountLog;
 use autoradio_watched::{News, Watched};
 use tokio::{sync::watch, time::timeout};
 
 use super::{Cursor, LineId, LiveMount, Sealed, UNPOISONED, Way};
-use crate::onair::chunks::{Chunk, Joined, Missed};
+use crate::onair::{
+    Burst,
+    chunks::{Chunk, Joined, Missed},
+};
 
 /// How long a log is given to come up to now: all that a node keeps is copied in well under a second.
 const CURRENT_LIMIT: Duration = Duration::from_secs(2);
@@ -21,8 +25,6 @@ pub struct Listening {
     /// Whether the listener hears only the first of several chains.
     one_chain: bool,
     is_probe: bool,
-    /// What its next burst has at least.
-    burst_bytes: usize,
     way: Way,
     sealed: watch::Receiver<Sealed>,
 }
@@ -32,20 +34,13 @@ impl Listening {
         let way = Way::AsSent;
         live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
         let sealed = live.line(way).sealed.subscribe();
-        Self { live, one_chain: false, is_probe: false, burst_bytes: 0, way, sealed }
+        Self { live, one_chain: false, is_probe: false, way, sealed }
     }
 
     /// For who hears only the first of several chains, if that is so: he is sent one.
     #[must_use]
     pub fn with_one_chain(mut self, one_chain: bool) -> Self {
         self.one_chain = one_chain;
-        self
-    }
-
-    /// For whose first burst is to have so many bytes, however long they play.
-    #[must_use]
-    pub fn with_burst_bytes(mut self, bytes: usize) -> Self {
-        self.burst_bytes = bytes;
         self
     }
 
@@ -78,16 +73,15 @@ impl Listening {
 
     /// Headers and burst, as soon as there is a frame to start at; `None` if the mount ends first. Where the source is
     /// `elsewhere`, a log that is old or is being copied is given a moment to come up to now.
-    pub async fn join(&mut self, burst: Duration, elsewhere: bool) -> Option<Joined> {
+    pub async fn join(&mut self, burst: Burst, elsewhere: bool) -> Option<Joined> {
         // A log that does not come up to now is better than none.
         let _late = timeout(CURRENT_LIMIT, self.current(elsewhere)).await;
-        let burst_us = u64::try_from(burst.as_micros()).unwrap_or(u64::MAX);
-        let least = (burst_us, std::mem::take(&mut self.burst_bytes));
+        let least = |log: &MountLog| burst.least(log.newest().and_then(|newest| log.container(newest.epoch)));
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();
             self.choose();
-            if let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least)) {
+            if let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least(log))) {
                 return Some(joined);
             }
             if self.sealed.look(|sealed| sealed.ended) || appends.changed().await.is_err() {

@@ -3,6 +3,7 @@
 use autoradio_media::FrameKind;
 
 use super::*;
+use crate::onair::Burst;
 
 fn mount() -> Arc<LiveMount> {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
@@ -27,7 +28,7 @@ async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
     let mut listening = live.listen();
     let copying = live.catch_up(Position { epoch: 1, seq: 30 });
     append(&live, 0..=10);
-    let (joined, ()) = tokio::join!(listening.join(Duration::from_secs(2), true), async {
+    let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2)), true), async {
         tokio::task::yield_now().await;
         append(&live, 11..=30);
     });
@@ -41,7 +42,7 @@ async fn a_log_that_never_comes_up_to_now_is_better_than_none() {
     let live = mount();
     append(&live, 0..=10);
     let _copying = live.catch_up(Position { epoch: 1, seq: 30 });
-    let joined = live.listen().join(Duration::from_secs(1), true).await;
+    let joined = live.listen().join(Burst::Of(Duration::from_secs(1)), true).await;
     assert_eq!(joined.unwrap().burst.bytes[..], [10]);
 }
 

@@ -18,8 +18,10 @@ use crate::{
 const LISTENERS: usize = 1_000;
 /// Each asks for the playlist so often, and then for its new segments.
 const ROUND: Duration = Duration::from_secs(SEGMENT_S);
+/// Listeners do not wait for each other: each thread has 0.3 s for one.
+const THREADS: usize = 50;
 /// Rounds that are measured, with listeners and without.
-const ROUNDS: u32 = 4;
+const ROUNDS: u32 = 3;
 
 /// Two nodes in the same seconds.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
@@ -45,16 +47,23 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
 
 /// Each listener in his turn, while the crowd listens; `had` is each one's last segment. The bytes of sound that they got.
 fn round(server: &Server, had: &mut [Option<String>], crowd: &mut Crowd) -> usize {
-    let (began, mut bytes) = (Instant::now(), 0);
-    for (listener, had) in had.iter_mut().enumerate() {
+    let began = Instant::now();
+    let mut shares: Vec<Vec<_>> = (0..THREADS).map(|_| Vec::new()).collect();
+    had.iter_mut().enumerate().for_each(|(listener, had)| shares[listener % THREADS].push((listener, had)));
+    let turn = |(listener, had): (usize, &mut Option<String>)| {
+        std::thread::sleep(ROUND.mul_f64(listener as f64 / LISTENERS as f64).saturating_sub(began.elapsed()));
         let playlist = String::from_utf8(get(server, listener, &format!("{MOUNT}.m3u8"))).expect("it is text");
         let listed = playlist.lines().rev().filter(|line| line.contains(".hls/"));
         let new: Vec<_> = listed.take_while(|uri| Some(*uri) != had.as_deref()).take(2).collect();
-        bytes += new.iter().rev().map(|uri| get(server, listener, &format!("/{uri}")).len()).sum::<usize>();
         *had = new.first().map(|uri| (*uri).to_owned()).or(had.take());
-        crowd.listen(ROUND.mul_f64((listener + 1) as f64 / LISTENERS as f64).saturating_sub(began.elapsed()));
-    }
-    bytes
+        new.iter().rev().map(|uri| get(server, listener, &format!("/{uri}")).len()).sum::<usize>()
+    };
+    std::thread::scope(|scope| {
+        let serve = |share: Vec<_>| scope.spawn(|| share.into_iter().map(turn).sum::<usize>());
+        let threads: Vec<_> = shares.into_iter().map(serve).collect();
+        crowd.listen(ROUND);
+        threads.into_iter().map(|thread| thread.join().expect("all answers are right")).sum()
+    })
 }
 
 fn get(server: &Server, listener: usize, path: &str) -> Vec<u8> {

@@ -16,8 +16,8 @@ use crate::{
 /// Each asks again when it has its answer.
 const CLIENTS: usize = 16;
 /// The servers take turns, so that what else the machine does befalls all.
-const ROUNDS: usize = 5;
-const TURN: Duration = Duration::from_millis(400);
+const ROUNDS: usize = 10;
+const TURN: Duration = Duration::from_millis(200);
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 /// Playlists, redirects and `/healthz`, on new connections and on kept ones.
@@ -26,18 +26,21 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
     let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, false)).collect();
     running.push(Running::nginx());
     let servers: Vec<_> = running.iter().map(|it| it.server).collect();
-    let columns: Vec<_> = ["answer", "connection"].into_iter().chain(servers.iter().map(|it| it.name)).collect();
+    let names = servers.iter().map(|it| it.name).chain(["nginx, a file"]);
+    let columns: Vec<_> = ["answer", "connection"].into_iter().chain(names).collect();
     table(&format!("µs of processor a request, from {CLIENTS} clients"), &columns);
     let playlist = format!("{MOUNT}.m3u");
+    let file = (&servers[servers.len() - 1], &*playlist, "200");
     for connection in ["close", "keep-alive"] {
-        let mut file_us = None;
         for (what, path, status) in
             [(".m3u", &*playlist, "200"), ("redirect", MOUNT, "302"), ("/healthz", "/healthz", "200")]
         {
-            let request =
-                format!("GET {path} HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nConnection: {connection}\r\n\r\n");
-            let mut sums = vec![(0.0, 0); servers.len()];
-            for (at, server) in servers.iter().enumerate().cycle().take(ROUNDS * servers.len()) {
+            let turns: Vec<_> = servers.iter().map(|server| (server, path, status)).chain([file]).collect();
+            let mut sums = vec![(0.0, 0); turns.len()];
+            for (at, (server, path, status)) in turns.iter().enumerate().cycle().take(ROUNDS * turns.len()) {
+                let request = format!(
+                    "GET {path} HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nConnection: {connection}\r\n\r\n"
+                );
                 server.wait_for(path, status);
                 let before = server.used();
                 sums[at].1 += ask_for_a_turn(server, &request, status);
@@ -45,8 +48,7 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
             }
             let us: Vec<_> = sums.iter().map(|(seconds, count)| seconds * 1e6 / *count as f64).collect();
             println!("| {what} | {connection} |{}", us.iter().map(|us| format!(" {us:.1} |")).collect::<String>());
-            let file_us = *file_us.get_or_insert(us[servers.len() - 1]);
-            goals.at_most(&format!("{what}, {connection}, of nginx's time for a file"), us[0] / file_us, 1.0);
+            goals.at_most(&format!("{what}, {connection}, of nginx's time for a file"), us[0] / us[servers.len()], 1.0);
         }
     }
 }
