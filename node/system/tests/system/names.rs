@@ -57,4 +57,10 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
     let log = cluster.log(1);
     let since: Vec<_> = log.lines().skip_while(|line| !line.contains(went)).collect();
     assert!(since.len() < 10 && !log.contains("openraft"), "{}", since.join("\n"));
+    let apex = || addresses(dig(&cluster, &["@10.77.0.1", "+short", "radio.test", "A"]));
+    wait_until("all three in the apex", Duration::from_secs(10), || (apex() == everyone).then_some(()));
+    cluster.testbed.script(&["unplug", "3"]);
+    let has_left = || (apex() == everyone[..2]).then_some(());
+    let (_, took) = wait_until("the silent node leaves the apex", Duration::from_secs(10), has_left);
+    println!("a node that lost its power left DNS after {took:?}");
 }

@@ -10,6 +10,8 @@ use serde_json::Value;
 const LIMIT: Duration = Duration::from_secs(40);
 /// More than a second of any of the streams: listeners are written once a second.
 const HEARD_BYTES: u64 = 17_000;
+/// Of MP3.
+const BYTES_PER_S: usize = 16_000;
 /// Makes packets that all differ.
 const NOISE: &str = "ffmpeg -v error -nostdin -f lavfi -i anoisesrc=c=pink:r=48000:a=0.3";
 const LOG: &str = "send.log";
@@ -85,7 +87,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         (1..=3).map(|n| (n, listen(&cluster, &format!("0at{n}.mp3"), n, "/live"))).collect();
     let by_hls = HlsListener::start(&cluster.testbed, "/live");
     wait_until("HLS is heard", LIMIT, || by_hls.heard().pop());
-    let (mut recordings, mut took) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    let (mut recordings, mut took, mut oldest_s) = (Vec::new(), BTreeMap::<_, Vec<_>>::new(), 0);
     for death in 1..=deaths {
         let (dead, fault) = (origin(&cluster, LOG), ["cut", "kill", "unplug"][death % 3]);
         let logs = [1, 2, 3].map(|n| cluster.log(n).matches("the stream goes on").count());
@@ -103,7 +105,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         recordings.extend(listeners.remove(&dead).map(|listener| listener.finish(encoding)));
         let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + HEARD_BYTES).collect();
         cluster.testbed.script(&["heal", &dead.to_string()]);
-        cluster.restart(dead);
+        oldest_s = oldest_s.max(restart_and_hear_at_once(&mut cluster, dead, &made));
         let have_more = || listeners.values().zip(&lengths).all(|(listener, length)| listener.len() >= *length);
         wait_until("the others' listeners hear it", LIMIT, || have_more().then_some(()));
         assert!(listeners.values_mut().all(Recording::connected), "they stay connected");
@@ -122,6 +124,26 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
+    println!("the first listener of an origin that was restarted began at most {oldest_s} s in the past");
+    assert!(oldest_s < 12, "a burst has five seconds, and the others' logs have more than twelve");
+}
+
+/// How many seconds old the sound is with which the first listener begins whom the node lets in.
+fn restart_and_hear_at_once(cluster: &mut Cluster, n: usize, made: &Path) -> usize {
+    const BYTES: usize = 2_000;
+    let first = made.with_file_name("first");
+    let line = format!(
+        "until curl -sf http://host{n}/live | head -c {BYTES} >{0}.new && [ -s {0}.new ]; do sleep 0.01; done; mv {0}.new {0}",
+        first.display()
+    );
+    let _asks = cluster.testbed.spawn(Host::Client, "first.log", &["sh", "-c", &line]);
+    std::thread::scope(|scope| {
+        scope.spawn(|| cluster.restart(n));
+        let (heard, _) = wait_until("the first listener", LIMIT, || std::fs::read(&first).ok());
+        let made = std::fs::read(made).expect("it is made");
+        std::fs::remove_file(&first).expect("it was read");
+        made.windows(heard.len()).rev().position(|part| part == heard).expect("it was made so") / BYTES_PER_S
+    })
 }
 
 /// What ffmpeg is told for each format, and the file's ending.
