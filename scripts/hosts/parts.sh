@@ -4,6 +4,7 @@
 readonly STATUS='systemctl show --value --property=StatusText autoradio-node'
 readonly MAIN_PID='systemctl show --value --property=MainPID autoradio-node'
 readonly LOG='journalctl --identifier=autoradio-node --output=cat'
+readonly ENCODER='ffmpeg -v error -re -i show.flac -content_type audio/mpeg -f mp3'
 
 all_healthy() {
     local n
@@ -61,15 +62,6 @@ part_air() {
     make_sound
     follow README.md 'A mount, an encoder, a listener'
     hear http://radio.example.org/live.mp3
-    step "radioctl send as a service, with the example's settings"
-    local live=$password
-    as_reader 1 'radioctl create-mount /studio.mp3'
-    run 3 "install -d /etc/autoradio/send && sed 's/live.mp3/studio.mp3/; s/=PASSWORD/=$password/; s/^#LISTEN=.*/LISTEN=0.0.0.0:8100/' \
-        /usr/share/doc/autoradio-server/examples/send.env >/etc/autoradio/send/studio.env && systemctl start autoradio-send@studio"
-    await you "ffmpeg -v error -re -i show.flac -t 3 -content_type audio/mpeg -f mp3 icecast://source:$password@host3:8100/studio.mp3"
-    await 3 'journalctl --unit=autoradio-send@studio --output=cat' 'on air at host'
-    run 3 'systemctl stop autoradio-send@studio && rm -r /etc/autoradio/send && radioctl delete-mount --yes /studio.mp3'
-    password=$live
     hear http://radio.example.org/live.mp3.m3u8
     follow README.md DNS
     await you 'dig +tcp +short @host2 host3.radio.example.org' '^192.0.2.3$'
@@ -145,16 +137,58 @@ part_operate() {
     follow docs/operations.md 'Events and hooks'
     follow README.md 'Monitor it'
     run 1 'ls /usr/share/doc/autoradio-server/docs/monitoring' json
+    do_what_is_mentioned
     [[ -z $full ]] || make_programmes
+}
+
+# What the documents name in their sentences, and in README's list.
+do_what_is_mentioned() {
+    step "commands that the documents mention"
+    await 1 'timeout 3 radioctl status --watch || [ $? = 124 ]' host2
+    await 1 'timeout 3 radioctl events & sleep 1; curl -s --max-time 1 -o /dev/null http://host2/live.mp3 || wait' listener-in
+    run 1 'radioctl check'
+    run 1 'radioctl --server 127.0.0.1 list-mounts' /live.mp3
+    run 1 'cp /etc/icecast2/icecast.xml . && radioctl import icecast.xml --dry-run'
+    run 1 'radioctl dj create /live.mp3 anna && radioctl dj delete --yes /live.mp3 anna'
+    await 1 'radioctl source kick --yes /live.mp3'
+    run 1 'radioctl drain host1 && radioctl undrain host1'
+    run 1 'radioctl cluster set acme-email dj@example.org && radioctl cluster set domain radio.example.org'
+    run 1 'radioctl cluster set autopilot false && radioctl cluster set autopilot true'
+    run 1 'radioctl user add dj --role operator --prefix /dj/ >/dev/null && radioctl audit' 'user'
+    run 1 'etcdctl alarm list && etcdctl alarm disarm && etcdctl get --prefix autoradio/' autoradio/
+    run 1 "etcdctl get --prefix '' --keys-only | cut -d/ -f1 | sort | uniq -c" autoradio
+    run 1 'etcdctl snapshot save by-etcdctl && etcdctl snapshot status by-etcdctl'
+    hear http://radio.example.org/live.mp3
+}
+
+part_studio() {
+    step "a studio, and a certificate for the nodes"
+    kill -- "-$encoder"
+    run you 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout key -out cert -subj /CN=radio.example.org \
+        -addext "subjectAltName=DNS:radio.example.org,DNS:*.radio.example.org" -addext basicConstraints=CA:FALSE'
+    local n
+    for n in 1 2 3; do install -m 644 "$WORK"/you/{cert,key} "/proc/$(init_of "$n")/root/etc/ssl"; done
+    together 'printf "AUTORADIO_HTTPS_%s_FILE=/etc/ssl/%s\n" CERT cert KEY key >>/etc/default/autoradio && systemctl restart autoradio-node' 1 2 3
+    all_healthy
+    run you "install -D -t bin $WORK/1/root/usr/bin/radioctl && ffmpeg -v error -i show.flac -t 60 show.mp3"
+    # A sound card that plays a file.
+    run you 'ffmpeg -v error -i show.flac -t 90 -ar 48000 -ac 2 -f s16le show.raw'
+    echo "pcm.!default { type file; slave.pcm null; file /dev/null; infile \"$WORK/you/show.raw\" }" >~/.asoundrc
+    run 1 'radioctl delete-mount --yes /live.mp3'
+    as_reader 1 'radioctl create-mount /live.mp3'
+    follow README.md 'A source that loses nothing'
+    await you "$ENCODER -t 3 icecast://source:$password@host3:8100/live.mp3"
+    await 3 'journalctl --unit=autoradio-send@live --output=cat' 'on air at host'
+    run 3 'systemctl disable --now autoradio-send@live && rm -r /etc/autoradio/send'
 }
 
 # ffmpeg and liquidsoap work within the service's sandbox.
 make_programmes() {
-    follow README.md Transcoding
+    follow README.md "${WITH_PROGRAMS[0]}"
     hear http://host3/low.mp3
     run you 'ps -o uid= -C liquidsoap' '^ *[1-9]'
     run 1 'radioctl delete-mount --yes /low.mp3 && ffmpeg -v error -f lavfi -i sine=duration=10 night.flac'
-    follow README.md 'When nobody sends, and when several do'
+    follow README.md "${WITH_PROGRAMS[1]}"
     run 1 'radioctl create-mount /night.mp3 --fallback file:night.flac'
     hear http://host2/night.mp3
     # Its station is not there.
@@ -163,11 +197,10 @@ make_programmes() {
 
 part_remove() {
     step "removing keeps the data, purging deletes it"
-    kill -- "-$encoder"
     run 3 'apt-get remove autoradio-server && ! pgrep --uid autoradio && ls -d /var/lib/autoradio/raft /etc/default/autoradio'
     run 3 'apt-get install autoradio-server'
     all_healthy
-    [[ -z $full ]] || lose_all
+    lose_all
     together 'apt-get purge autoradio-server' 1 2 3
     run 3 '! pgrep --uid autoradio && ss -Hltun && find /etc /var/lib /var/log /run -maxdepth 2 -name autoradio' '^$'
 }
@@ -181,6 +214,9 @@ lose_all() {
     together 'provision package' 1 2
     follow docs/operations.md 'Restore a backup'
     await 2 'radioctl list-mounts' /live.mp3
+    await 1 "$STATUS" ' · 2/2|^healthy'
+    run 1 'radioctl node remove --yes host2'
+    run 2 'systemctl disable --now autoradio-node.socket autoradio-node icecast2 && ! pgrep --uid autoradio'
 }
 
 part_earlier() {
@@ -199,6 +235,7 @@ part_earlier() {
     follow README.md 'Securing it'
     all_healthy
     kill -- "-$encoder"
+    run 1 'etcdctl member remove $(etcdctl member list | grep host3 | cut -d, -f1)' removed
     together 'apt-get purge autoradio-server && rm /etc/default/etcd' 1 2 3
 }
 

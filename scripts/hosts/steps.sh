@@ -4,6 +4,8 @@
 # Nothing is timed: these only end what hangs, also on a machine with much else to do.
 readonly COMMAND_LIMIT_S=300 AWAIT_LIMIT_S=120
 readonly DOCUMENTS=(README.md docs/operations.md docs/tuning.md)
+# README's sections that need liquidsoap or ffmpeg on the hosts.
+readonly WITH_PROGRAMS=(Transcoding 'When nobody sends, and when several do')
 
 step() {
     current_step=$*
@@ -18,6 +20,7 @@ fail() {
 
 # show HOST COMMAND TEXT: with the text's last lines.
 show() {
+    echo "${2%%$'\n'*}" >>"$WORK/ran"
     if [[ $1 == you ]]; then echo "you\$ $2"; else echo "host$1# $2"; fi
     [[ -z $3 ]] || tail -n 6 <<<"$3" | sed 's/^/    /'
 }
@@ -65,7 +68,7 @@ commands() {
             command+=$'\n'$line
         elif [[ $line == '##'* ]]; then
             heading=${line#* }
-        elif [[ $line =~ ^(host[1-3]#|you\$)\  && $heading == "${2:-$heading}" ]]; then
+        elif [[ $line =~ ^(host[1-3]#|you\$|studio[#$])\  && $heading == "${2:-$heading}" ]]; then
             command=$line
             case $line in *'<<EOF') last=EOF ;; *'; do') last='done' ;; *) last='' ;; esac
         fi
@@ -85,7 +88,11 @@ follow() {
     for command in "${all[@]}"; do
         echo "${command%%$'\n'*}" >>"$WORK/followed"
         host=${command%%[#$]*}
-        as_reader "${host#host}" "${command#* }"
+        case $command in
+        'studio$'*) at_studio "${command#* }" ;;
+        studio#*) as_reader 3 "${command#* }" ;;
+        *) as_reader "${host#host}" "${command#* }" ;;
+        esac
     done
 }
 
@@ -109,6 +116,7 @@ as_reader() {
         (cd "$WORK/you" && exec setsid bash -c "$command") &>>"$WORK/encoder" &
         encoder=$!
         ;;
+    editor*send/*) run "$1" "sed -i 's/=PASSWORD/=$password/; s/^#LISTEN=.*/LISTEN=0.0.0.0:8100/' ${command#* }" ;;
     # The zone is forwarded here, and not delegated.
     'radioctl doctor'*) run "$1" "$command || [ \$? = 8 ]" ;;
     'radioctl status'* | 'radioctl check'* | dig* | curl* | mpv* | ping*) await "$1" "$command" . ;;
@@ -116,12 +124,47 @@ as_reader() {
     esac
 }
 
-list_commands_not_run() {
+# at_studio COMMAND: it sends to /live.mp3 until that was heard, by way of an encoder where it waits for one.
+at_studio() {
+    local pids=() pid
+    await 1 'radioctl check --mount /live.mp3 || echo "it is off"' 'it is off'
+    show you "$1" ''
+    (cd "$WORK/you" && PATH=$PWD/bin:$PATH AUTORADIO_PASSWORD=$password SSL_CERT_FILE=cert exec setsid bash -c "$1") &>"$WORK/you/studio" &
+    pids+=($!)
+    if [[ $1 =~ --listen\ ([^ ]+) ]]; then
+        as_reader you "while sleep 0.2; do $ENCODER icecast://source:PASSWORD@${BASH_REMATCH[1]}/live.mp3; done"
+        pids+=("$encoder")
+    fi
+    await you 'cat studio' 'on air at host'
+    hear http://radio.example.org/live.mp3
+    for pid in "${pids[@]}"; do kill -- "-$pid"; done
+}
+
+# mentions FILE: the commands that it names without a prompt: in its sentences, and at the beginning of a line with words beside them.
+mentions() {
+    # shellcheck disable=SC2016 # Markdown's quotes
+    grep -oP '`\K(radioctl|autoradio-node|etcdctl|systemctl) [^`]+(?=`)|^radioctl (\S+ )*?\S+(?=  |$)' "$1" | sort -u
+}
+
+# commands_not_run: what the documents have and this run has not done. A word in capitals stands for any.
+commands_not_run() {
     local file command
-    step "commands of the documents that this run left out"
     for file in "${DOCUMENTS[@]}"; do
         while IFS= read -r -d '' command; do
             grep -qsxF -- "${command%%$'\n'*}" "$WORK/followed" || echo "$file: ${command%%$'\n'*}"
         done < <(commands "$file")
+        while IFS= read -r command; do
+            grep -qE -- "$(sed -E 's/[]|.*$()[]/\\&/g; s/\b[A-Z]{2,}\b/.+/g' <<<"$command")" "$WORK/ran" || echo "$file: $command"
+        done < <(mentions "$file")
     done
+}
+
+# Of all parts nothing may be left out, but what needs ffmpeg or liquidsoap on the hosts: that is for --full.
+check_commands_were_run() {
+    local heading
+    step "commands of the documents that this run left out"
+    commands_not_run
+    [[ ${parts[*]} == "${all[*]}" ]] || return 0
+    [[ -n $full ]] || for heading in "${WITH_PROGRAMS[@]}"; do commands README.md "$heading" | tr '\0' '\n' >>"$WORK/followed"; done
+    [[ -z $(commands_not_run) ]] || fail "no part runs these: $(commands_not_run)"
 }
