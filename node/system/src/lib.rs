@@ -1,6 +1,6 @@
 //! The testbed seen from Rust: hosts in network namespaces, a cluster on them, encoders, listeners, decoders.
 //!
-//! Everything here drives the released binaries and Debian's programs from outside, as their users do. A failed
+//! Everything here drives the built programs and Debian's programs from outside, as their users do. A failed
 //! expectation panics with what was seen: this crate is for tests.
 
 mod ask;

@@ -57,7 +57,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the crate is two below the root").to_owned()
 }
 
-/// A released program (`AUTORADIO_BIN_DIR`, else `target/release`).
+/// A program under test (`AUTORADIO_BIN_DIR`, else `target/release`).
 #[must_use]
 pub fn program(name: &str) -> PathBuf {
     let folder = std::env::var_os("AUTORADIO_BIN_DIR").map_or_else(|| root().join("target/release"), PathBuf::from);

@@ -162,7 +162,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     // The compiler has done its work: what it would make is there.
     let folder = testbed.folder("compiler");
     let built = program("autoradio-node").parent().expect("it is in a folder").to_owned();
-    std::os::unix::fs::symlink(built, folder.join("release")).expect("a link is made");
+    std::os::unix::fs::symlink(built, folder.join("debug")).expect("a link is made");
     fake(&folder, "cargo", "exit 0");
     fake(&folder, "rustc", "echo rustc 1.999.0");
     // On a terminal, where somebody presses all there is; the last d asks for a change where two of three are dead.
