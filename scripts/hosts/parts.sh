@@ -152,11 +152,12 @@ do_what_is_mentioned() {
     run 1 'radioctl dj create /live.mp3 anna && radioctl dj delete --yes /live.mp3 anna'
     await 1 'radioctl source kick --yes /live.mp3'
     run 1 'radioctl drain host1 && radioctl undrain host1'
-    run 1 'radioctl cluster set acme-email dj@example.org && radioctl cluster set domain radio.example.org'
+    run 1 'radioctl cluster set acme-email dj@example.org && radioctl cluster unset acme-email'
+    run 1 'radioctl cluster set domain radio.example.org'
     run 1 'radioctl cluster set autopilot false && radioctl cluster set autopilot true'
     run 1 'radioctl user add dj --role operator --prefix /dj/ >/dev/null && radioctl audit' 'user'
     run 1 'etcdctl alarm list && etcdctl alarm disarm && etcdctl get --prefix autoradio/' autoradio/
-    run 1 "etcdctl get --prefix '' --keys-only | cut -d/ -f1 | sort | uniq -c" autoradio
+    run 1 "etcdctl put jobs/a 1 && etcdctl get --prefix '' --keys-only | cut -d/ -f1 | sort | uniq -c" '1 jobs'
     run 1 'etcdctl snapshot save by-etcdctl && etcdctl snapshot status by-etcdctl'
     hear http://radio.example.org/live.mp3
 }
@@ -164,7 +165,7 @@ do_what_is_mentioned() {
 part_studio() {
     step "a studio, and a certificate for the nodes"
     kill -- "-$encoder"
-    run you 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout key -out cert -subj /CN=radio.example.org \
+    run you 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout key -out cert -days 90 -subj /CN=radio.example.org \
         -addext "subjectAltName=DNS:radio.example.org,DNS:*.radio.example.org" -addext basicConstraints=CA:FALSE'
     local n
     for n in 1 2 3; do install -m 644 "$WORK"/you/{cert,key} "/proc/$(init_of "$n")/root/etc/ssl"; done
