@@ -3,7 +3,7 @@
 use std::{
     net::SocketAddr,
     pin::Pin,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -50,6 +50,7 @@ struct Inner {
     pages: axum::Router,
     health: pages::Health,
     fanout: listener::Fanout,
+    reconnects: Mutex<listener::Reconnects>,
     full: Seldom,
     titles: metadata::Pending,
     redirects: Redirects,
@@ -67,6 +68,7 @@ impl Front {
                 pages,
                 health: pages::Health::default(),
                 fanout: listener::Fanout::default(),
+                reconnects: Mutex::default(),
                 full: Seldom::default(),
                 titles: metadata::Pending::default(),
                 redirects,
@@ -110,6 +112,11 @@ impl Front {
     /// The loops that write to listeners.
     pub(super) fn fanout(&self) -> &listener::Fanout {
         &self.inner.fanout
+    }
+
+    /// Players that were let go, and will be back with a decoder that cannot follow.
+    pub(super) fn reconnects(&self) -> MutexGuard<'_, listener::Reconnects> {
+        self.inner.reconnects.lock().expect("nothing panics while it holds the addresses")
     }
 
     /// The view with those listeners that were sent to other nodes and are not in their reports yet.

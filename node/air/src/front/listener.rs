@@ -30,6 +30,7 @@ use crate::{
 mod fanout;
 pub(super) mod hold;
 mod progress;
+mod reconnects;
 mod rejoin;
 mod row;
 mod table;
@@ -39,6 +40,7 @@ mod unsent;
 pub(super) use fanout::Fanout;
 use hold::{RETURN_LIMIT, hold_of, is_heard, may_be_old};
 pub(super) use progress::Progress;
+pub(super) use reconnects::Reconnects;
 
 /// What a transcoder begins with: enough for it to know the codec, and little to be heard twice when it was started anew.
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
@@ -172,6 +174,11 @@ async fn begin(
         request.refuse(&Refuse::UnknownMount).await?;
         return Ok(None);
     };
+    let (agent, wants_titles) = (request.head.user_agent(), request.head.wants_icy_metadata());
+    if front.reconnects().is_stale(mount, request.from.ip(), agent, wants_titles, Instant::now()) {
+        request.refuse(&Refuse::Other(404, "the stream has another format now; open it anew".into())).await?;
+        return Ok(None);
+    }
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config, mount, &request.head, request.from.ip());
     let place = match is_transcoder {
         true => Admission::In(None),

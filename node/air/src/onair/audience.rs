@@ -29,7 +29,7 @@ const UNPOISONED: &str = "nothing panics while it holds the list";
 pub(crate) struct Session {
     id: u64,
     pub(crate) ip: IpAddr,
-    user_agent: Arc<str>,
+    pub(crate) user_agent: Arc<str>,
     since_ms: u64,
 }
 

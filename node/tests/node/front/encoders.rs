@@ -123,7 +123,15 @@ async fn who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on() {
     sender.write_all(&aac(0x50, b'a')).await.unwrap();
     let (mut browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
     let (mut ffmpeg, _) = listener(context, "/live", "User-Agent: Lavf/59.27.100\r\n").await;
+    let [vlc, vlc_with_titles] = ["User-Agent: VLC/3.0.24\r\n", "User-Agent: VLC/3.0.24\r\nIcy-MetaData: 1\r\n"];
+    let (mut former, _) = listener(context, "/live", vlc_with_titles).await;
     sender.write_all(&aac(0x5c, b'b')).await.unwrap();
+    assert!(read_to(&mut former, "bbb").await.ends_with("aaa"));
+    let again = format!("GET /live HTTP/1.0\r\n{vlc_with_titles}\r\n");
+    assert!(ask(context, &again).await.contains(" 404 "), "it would go on with the decoder that it had");
+    for anew in [vlc, vlc_with_titles] {
+        assert!(listener(context, "/live", anew).await.1.contains(" 200 "));
+    }
     assert!(read_to(&mut browser, "bbb").await.ends_with("aaa") && read_to(&mut ffmpeg, "bbb").await.ends_with("bbb"));
     cluster.shutdown().await;
 }

@@ -63,6 +63,10 @@ pub(super) async fn serve(
         drop(attendance);
         listener.move_to(ctx, other);
     };
+    if matches!(ended, Ended::Other) {
+        let session = &listener.progress.session;
+        front.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
+    }
     ended.tell(ctx, &listener.mount);
     Ok(())
 }

@@ -1,0 +1,94 @@
+//! VLC connects again by itself when a stream with a name ends, and feeds what comes to the decoder that it had. Where it was let go since
+//! that decoder cannot follow, it would stutter for good. So that one request is refused: its playlist then goes on.
+//!
+//! When it begins anew it asks twice, first without `Icy-MetaData`. When it connects again it asks once, with it.
+
+use std::{collections::HashMap, net::IpAddr, time::Duration};
+
+use autoradio_machine::MountName;
+use tokio::time::Instant;
+
+/// It notices the end when it has played what it holds: a burst, which is 30 s at most.
+const KNOWN_FOR: Duration = Duration::from_secs(40);
+/// Between its two requests.
+const SECOND_REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// Five times the listeners that a node is made for.
+const ENTRIES_MAX: usize = 100_000;
+
+/// The addresses from which a VLC was let go lately.
+#[derive(Default)]
+pub(in crate::front) struct Reconnects {
+    known: HashMap<(MountName, IpAddr), LetGo>,
+    last: Option<Instant>,
+}
+
+struct LetGo {
+    at: Instant,
+    began_anew: Option<Instant>,
+}
+
+fn is_vlc(user_agent: &str) -> bool {
+    user_agent.contains("VLC/")
+}
+
+impl Reconnects {
+    /// A listener was let go, since the stream has become another.
+    pub(super) fn let_go(&mut self, mount: &MountName, ip: IpAddr, user_agent: &str, now: Instant) {
+        self.forget(now);
+        if is_vlc(user_agent) && self.known.len() < ENTRIES_MAX {
+            self.known.insert((mount.clone(), ip), LetGo { at: now, began_anew: None });
+            self.last = Some(now);
+        }
+    }
+
+    /// Takes note of a request; whether it is that of a decoder which cannot follow.
+    pub(super) fn is_stale(
+        &mut self,
+        mount: &MountName,
+        ip: IpAddr,
+        user_agent: &str,
+        wants_titles: bool,
+        now: Instant,
+    ) -> bool {
+        self.forget(now);
+        let known = self.known.get_mut(&(mount.clone(), ip));
+        let Some(it) = known.filter(|it| is_vlc(user_agent) && now < it.at + KNOWN_FOR) else { return false };
+        if !wants_titles {
+            it.began_anew = Some(now);
+        }
+        it.began_anew.is_none_or(|at| now > at + SECOND_REQUEST_LIMIT)
+    }
+
+    fn forget(&mut self, now: Instant) {
+        if self.last.take_if(|last| now >= *last + KNOWN_FOR).is_some() {
+            self.known = HashMap::new();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_request_of_a_vlc_that_goes_on_by_itself_is_refused() {
+        const VLC: &str = "VLC/3.0.24 LibVLC/3.0.24";
+        let (mut it, began, mount) = (Reconnects::default(), Instant::now(), MountName::parse("/a").unwrap());
+        let [home, other] = [1, 2].map(|n| IpAddr::from([192, 0, 2, n]));
+        it.let_go(&mount, home, VLC, began);
+        it.let_go(&mount, other, "Mozilla/5.0", began);
+        for (what, after_s, ip, agent, wants_titles, is_stale) in [
+            ("it goes on by itself", 5, home, VLC, true, true),
+            ("another player", 5, home, "mpv", true, false),
+            ("another address", 5, other, VLC, true, false),
+            ("it begins anew", 6, home, VLC, false, false),
+            ("and asks for titles", 6, home, VLC, true, false),
+            ("a second one there goes on by itself", 20, home, VLC, true, true),
+            ("much later, when its line broke", 40, home, VLC, true, false),
+        ] {
+            let now = began + Duration::from_secs(after_s);
+            assert_eq!(it.is_stale(&mount, ip, agent, wants_titles, now), is_stale, "{what}");
+        }
+        assert!(it.known.is_empty());
+    }
+}
