@@ -84,7 +84,7 @@ def butt(format, port, password, mount):
         f"[s]\naddress = 127.0.0.1\nport = {port}\npassword = {password}\ntype = 1\ntls = 0\nmount = {mount}\nusr = source\n"
     )
     Path(".asoundrc").write_text("pcm.!default { type pulse }\n")
-    return f"PULSE_SOURCE=tone xvfb-run -a -n {port} butt -c {configuration(port, text)}"
+    return f"PULSE_SOURCE=tone.monitor xvfb-run -a -n {port} butt -c {configuration(port, text)}"
 
 
 ROWS = [(ffmpeg, format) for format in FORMATS] + [

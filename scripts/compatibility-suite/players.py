@@ -119,7 +119,9 @@ class Control(BaseHTTPRequestHandler):
 
 
 def start():
-    modules = "-L module-native-protocol-unix -L 'module-sine-source source_name=tone rate=48000'"
+    # A sound card for butt. From module-sine-source it would get less than a second each second.
+    card = "-L 'module-null-sink sink_name=tone rate=48000 norewinds=1' -L 'module-sine sink=tone'"
+    modules = f"-L module-native-protocol-unix {card}"
     Process("pulseaudio", f"pulseaudio -n --exit-idle-time=-1 --disable-shm --resample-method=trivial {modules}")
     require("PulseAudio answers", lambda: succeeds("pactl info"))
     background(ThreadingHTTPServer(("127.0.0.1", 7000), Control).serve_forever)
