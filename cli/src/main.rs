@@ -13,6 +13,7 @@ mod exit;
 mod files;
 mod generate;
 mod help;
+mod input;
 mod json;
 mod login;
 mod members_and_backups;

@@ -1,8 +1,8 @@
 //! Who is a member, and what is kept: `node`, `backup`, `restore` and `raft`. By the daemon's socket only.
 
 use std::{
-    io::{self, IsTerminal, Read, Write},
-    path::{Path, PathBuf},
+    io::{self, IsTerminal, Write},
+    path::Path,
     time::Duration,
 };
 
@@ -19,7 +19,7 @@ use tonic::{Response, Status, transport::Channel};
 use crate::{
     command::{Outcome, Session, failed},
     error::{CliError, Effect},
-    json, progress,
+    input, json, progress,
     render::{self, Look},
 };
 
@@ -136,7 +136,7 @@ impl Session {
 
     /// `restore FILE`.
     pub(crate) async fn restore(&self, file: &Path) -> Result<Outcome, CliError> {
-        let bytes = read(file)?;
+        let bytes = input::read(file)?;
         let bar = progress::waiting("restore");
         let shown = bar.downgrade();
         let pieces = (0..bytes.len()).step_by(PIECE_BYTES).map(move |from| {
@@ -171,15 +171,4 @@ impl Session {
 
 fn late(what: &str, effect: Effect, limit: Duration) -> CliError {
     CliError::TimedOut { what: what.into(), effect, limit }
-}
-
-/// The file, or standard input for `-`.
-pub(crate) fn read(file: &Path) -> Result<Vec<u8>, CliError> {
-    let failed = |error: io::Error| CliError::File { path: PathBuf::from(file), reason: error.to_string() };
-    if file == Path::new("-") {
-        let mut bytes = Vec::new();
-        io::stdin().lock().read_to_end(&mut bytes).map_err(failed)?;
-        return Ok(bytes);
-    }
-    std::fs::read(file).map_err(failed)
 }

@@ -10,14 +10,14 @@ use crate::{
     command::{Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
-    members_and_backups,
+    input,
     mount_settings::SETTINGS,
     render,
 };
 
 impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
-        let mounts = mounts_file::read(&members_and_backups::read(file)?).map_err(unfit(file))?;
+        let mounts = mounts_file::read(&input::read(file)?).map_err(unfit(file))?;
         let known_settings = SETTINGS.map(String::from).into();
         self.send("apply", ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false }, &[]).await
     }
@@ -30,7 +30,7 @@ impl Session {
         dry_run: bool,
     ) -> Result<Outcome, CliError> {
         let import::Imported { mounts, notes } =
-            import::read(&members_and_backups::read(file)?, more, except).map_err(unfit(file))?;
+            import::read(&input::read(file)?, more, except).map_err(unfit(file))?;
         self.send("import", ApplyMountsRequest { mounts, dry_run, only_new: true, ..Default::default() }, &notes).await
     }
 

@@ -11,7 +11,7 @@ use crate::{
     clean,
     command::{Outcome, Session},
     error::{CliError, Effect},
-    members_and_backups, render,
+    input, render,
 };
 
 #[derive(Debug, Subcommand)]
@@ -38,7 +38,7 @@ impl Session {
         let (hook, done) = match command {
             HookCommand::Add { event, url } => {
                 let url = match url.as_str() {
-                    "-" => String::from_utf8_lossy(&members_and_backups::read(Path::new("-"))?).trim().to_owned(),
+                    "-" => String::from_utf8_lossy(&input::read(Path::new("-"))?).trim().to_owned(),
                     url => url.to_owned(),
                 };
                 let ask = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;

@@ -11,6 +11,7 @@ use std::{
 
 use autoradio_cluster::trust::now_ms;
 use autoradio_machine::MountName;
+use autoradio_policy::head::first_chars;
 use autoradio_proto::peer::{ListenerInfo, ListenersReply, listeners_request::Action};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{oneshot, watch};
@@ -37,8 +38,9 @@ impl Session {
     /// One that begins now. A name that somebody has already is shared.
     pub(crate) fn new(ip: IpAddr, user_agent: impl Into<Arc<str>>) -> Self {
         let mut user_agent = user_agent.into();
-        if let Some((end, _)) = user_agent.char_indices().nth(AGENT_CHARS_MAX) {
-            user_agent = user_agent[..end].into();
+        let kept = first_chars(&user_agent, AGENT_CHARS_MAX);
+        if kept.len() < user_agent.len() {
+            user_agent = kept.into();
         }
         Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms() }
     }
