@@ -51,8 +51,8 @@ impl Reconnects {
         now: Instant,
     ) -> bool {
         self.forget(now);
-        let known = self.known.get_mut(&(mount.clone(), ip));
-        let Some(it) = known.filter(|it| is_vlc(user_agent) && now < it.at + KNOWN_FOR) else { return false };
+        let known = is_vlc(user_agent).then(|| self.known.get_mut(&(mount.clone(), ip))).flatten();
+        let Some(it) = known.filter(|it| now < it.at + KNOWN_FOR) else { return false };
         if !wants_titles {
             it.began_anew = Some(now);
         }

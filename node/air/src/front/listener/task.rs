@@ -55,6 +55,12 @@ pub(super) async fn serve(
                     return Ok(entry.enter(ctx, socket, listener)?);
                 }
                 (Ok(_), _) => unreachable!("only a plain connection asks for a row"),
+                // While the connection stands: VLC is back the moment that it ends.
+                (Err(Ended::Other), _stream) => {
+                    let session = &listener.progress.session;
+                    front.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
+                    break Ended::Other;
+                }
                 (Err(ended), _) => break ended,
             },
         };
@@ -63,10 +69,6 @@ pub(super) async fn serve(
         drop(attendance);
         listener.move_to(ctx, other);
     };
-    if matches!(ended, Ended::Other) {
-        let session = &listener.progress.session;
-        front.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
-    }
     ended.tell(ctx, &listener.mount);
     Ok(())
 }
