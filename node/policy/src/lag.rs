@@ -1,6 +1,8 @@
 //! Whether a copy falls behind what other nodes have, since it comes from one that sends slower than the stream plays.
 
-use autoradio_machine::NodeId;
+use autoradio_machine::{MountName, NodeId};
+
+use crate::{ClusterView, Heard, fitness::is_alive};
 
 /// Epoch and sequence of a frame.
 pub type Place = (u64, u64);
@@ -9,6 +11,14 @@ pub type Place = (u64, u64);
 const LATE_MIN: u32 = 3;
 /// The most that are waited for before another node is tried: where all are slow, it is this node's own line.
 const LATE_MAX: u32 = 60;
+
+/// The living node whose log of the mount went furthest when it last said so, without this one and `beside`.
+#[must_use]
+pub fn furthest(view: &ClusterView, mount: &MountName, beside: Option<NodeId>) -> Option<(NodeId, Place)> {
+    let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != beside && is_alive(view, **id));
+    let place = |(id, heard): (&NodeId, &Heard)| heard.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq)));
+    others.filter_map(place).max_by_key(|(_, place)| *place)
+}
 
 /// Compares a copy with the others, once each few seconds.
 #[derive(Clone, Debug)]

@@ -15,10 +15,8 @@ use autoradio_cluster::peer::Lane;
 use autoradio_machine::{MountName, NodeId, hex_id};
 use autoradio_media::{EpochStart, LogError, Position};
 use autoradio_policy::{
-    ClusterView, Heard,
-    fitness::is_alive,
     followers::{Followed, upstreams},
-    lag::{Lag, Place},
+    lag::{self, Lag},
 };
 use autoradio_process::backoff::Backoff;
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
@@ -27,7 +25,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Status, Streaming};
 
 use super::{
-    tail::{end_of, furthest},
+    tail::furthest,
     wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
@@ -164,10 +162,6 @@ async fn copy_from(
     node: NodeId,
     lag: &mut Lag,
 ) -> Result<Option<NodeId>, Status> {
-    let mut behind = None;
-    if !live.live() {
-        behind = end_of(ctx, node, live).await.map(|upto| live.catch_up(upto));
-    }
     let mut feed = Feed::open(ctx, live, node).await?;
     let mut views = ctx.view.watch();
     let origin =
@@ -183,7 +177,7 @@ async fn copy_from(
             // First, since one that is slow may have something to send all the time.
             _ = looks.tick() => {
                 let mine = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
-                if let Some(further) = lag.look(mine, furthest_beside(&ctx.view.now(), live.name(), node)) {
+                if let Some(further) = lag.look(mine, lag::furthest(&ctx.view.now(), live.name(), Some(node))) {
                     tracing::info!(
                         mount = %live.name(),
                         from = %hex_id(node),
@@ -196,7 +190,6 @@ async fn copy_from(
             batch = feed.next() => {
                 let batch = batch?.ok_or_else(|| Status::unavailable("the stream ended"))?;
                 take(ctx, live, batch)?;
-                behind = behind.filter(|_| live.catching_up());
                 ahead.set(self::ahead(ctx, live));
             }
             changed = views.changed() => {
@@ -217,13 +210,6 @@ async fn copy_from(
     }
 }
 
-/// The node whose log of the mount went furthest when it last said so, without this one and `upstream`.
-fn furthest_beside(view: &ClusterView, mount: &MountName, upstream: NodeId) -> Option<(NodeId, Place)> {
-    let others = view.loads.iter().filter(|(id, _)| **id != view.me && **id != upstream && is_alive(view, **id));
-    let place = |(id, heard): (&NodeId, &Heard)| heard.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq)));
-    others.filter_map(place).max_by_key(|(_, place)| *place)
-}
-
 /// The node that has more, asked for after a silence.
 async fn ahead(ctx: &Context, live: &Arc<LiveMount>) -> Option<(NodeId, Position)> {
     tokio::time::sleep(SILENCE_MAX).await;
@@ -235,7 +221,7 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     let unusable = |error: LogError| Status::aborted(error.to_string());
     ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
     let frames: Vec<_> = batch.frames.into_iter().filter_map(from_wire).collect();
-    let Some(first) = frames.first() else { return Ok(()) };
+    let Some((first, last)) = frames.first().zip(frames.last()) else { return Ok(()) };
     let start = EpochStart {
         epoch: first.position.epoch,
         content_type: batch.content_type,
@@ -246,6 +232,12 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         Err(LogError::StaleEpoch { .. }) => return Ok(()),
         other => other.map_err(unusable)?,
     }
+    // Before the frames: who is woken by them must know that they are old.
+    if live.catching_up() || !live.live() {
+        // The stream has gone on while this batch waited behind others, and the upstream's log may be old itself.
+        live.catch_up(live.reported_end(&ctx.view.now()));
+    }
+    live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
     live.prepare(batch.header.and_then(from_wire), batch.title).map_err(unusable)?;
     live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
     let mut lost = 0;

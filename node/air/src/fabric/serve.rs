@@ -131,8 +131,9 @@ async fn copy(live: &LiveMount, mut after: Option<Position>, sender: &mpsc::Send
             }
             continue;
         };
+        let end = live.known_end().map(position_to_wire);
         for batch in batches {
-            if sender.send(Ok(batch)).await.is_err() {
+            if sender.send(Ok(FrameBatch { end, ..batch })).await.is_err() {
                 return;
             }
         }
@@ -162,6 +163,7 @@ fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
                 frames: Vec::new(),
                 progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
                 marks: Vec::new(),
+                end: None,
             });
         }
         let batch = batches.last_mut().expect("one was pushed for the first frame");

@@ -88,11 +88,6 @@ async fn ask_holder(ctx: &Context, node: NodeId, live: &LiveMount) -> HolderAnsw
     }
 }
 
-/// Where a node's log of the mount ends.
-pub(super) async fn end_of(ctx: &Context, node: NodeId, live: &LiveMount) -> Option<Position> {
-    head(ctx, node, request(live, 0), HEADS_LIMIT).await.ok()?.newest.map(position_from_wire)
-}
-
 /// Fetches the frames of former epochs that another node has and this one lacks.
 async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>) {
     let view = ctx.view.now();
@@ -155,7 +150,6 @@ async fn heads(
 }
 
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, upto: Position) -> Result<(), tonic::Status> {
-    let _catching_up = live.catch_up(upto);
     let mut feed = Feed::open(ctx, live, node).await?;
     while live.newest() < Some(upto) {
         let Some(batch) = feed.next().await? else { return Ok(()) };

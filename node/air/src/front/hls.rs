@@ -9,7 +9,6 @@ use autoradio_media::{
 };
 use autoradio_policy::{
     answer::{Refuse, head_of_file},
-    fitness::is_alive,
     head::first_chars,
     hls::{Resource, household, sound_of, variant_uri},
 };
@@ -141,7 +140,7 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
         // Anew each time: a sibling in AAC may have been made meanwhile.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
-        if listed.segments.len() >= SEGMENTS_MIN && is_current(ctx, &window) {
+        if listed.segments.len() >= SEGMENTS_MIN && !window.live().is_behind(&ctx.view.now()) {
             return Ok(listed);
         }
         if live.live()
@@ -183,22 +182,10 @@ async fn held(
             ));
         }
         let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
-        may_come = !is_current(ctx, window) || open.is_none_or(&is_near);
+        may_come = window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
         sleep(LOOK_EVERY).await;
     }
     Err(not_yet())
-}
-
-/// Whether this node's log has come as far as the others', give or take what is on its way. One that was not copied for a while has not.
-fn is_current(ctx: &Context, window: &Window) -> bool {
-    let (live, view) = (window.live(), ctx.view.now());
-    let mut elsewhere = view
-        .loads
-        .iter()
-        .filter(|(id, _)| is_alive(&view, **id))
-        .filter_map(|(_, heard)| heard.load.mounts.get(live.name()));
-    let newest = live.newest().map(|newest| (newest.epoch, newest.seq));
-    !live.catching_up() && (live.live() || elsewhere.all(|log| Some((log.epoch, log.seq)) <= newest))
 }
 
 fn not_yet() -> Refuse {

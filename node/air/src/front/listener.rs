@@ -10,7 +10,7 @@ use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
 use autoradio_policy::answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
 use autoradio_policy::head::RequestHead;
 use autoradio_process::connection_limits::{Guest, Share};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{
@@ -38,7 +38,7 @@ mod task;
 mod unsent;
 
 pub(super) use fanout::Fanout;
-use hold::{RETURN_LIMIT, hold_of, is_heard, may_be_old};
+use hold::{RETURN_LIMIT, hold_of, is_heard, until_current};
 pub(super) use progress::Progress;
 pub(super) use reconnects::Reconnects;
 
@@ -241,7 +241,7 @@ async fn join(
     let codec = || format().map(|format| format.describe()).unwrap_or_default();
     loop {
         listening = listening.with_one_chain(player.one_chain);
-        let joined = timeout(JOIN_LIMIT, listening.join(burst, may_be_old(ctx, mount))).await.ok().flatten();
+        let joined = join_now(ctx, &mut listening, burst).await.ok().flatten();
         // Only now the codec is known. Chains are Ogg's: for others the log is not searched.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
         if !is_ogg || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {
@@ -249,6 +249,15 @@ async fn join(
         }
         player.one_chain = true;
     }
+}
+
+/// Joins at what is on air now; `Ok(None)` if the mount ends first. Who cannot is better off at his next URL than in the past.
+async fn join_now(ctx: &Context, listening: &mut Listening, burst: Burst) -> Result<Option<Joined>, Elapsed> {
+    let joined = async {
+        until_current(ctx, listening.live()).await;
+        listening.join(burst).await
+    };
+    timeout(JOIN_LIMIT, joined).await
 }
 
 struct Head {

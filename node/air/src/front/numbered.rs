@@ -19,7 +19,7 @@ use super::{
     admission::{check_mount, refusal_for},
     connection::{Front, Request},
     date,
-    listener::hold::{hold_of, is_heard, is_held, may_be_old},
+    listener::hold::{hold_of, is_current, is_heard, is_held},
     playlist,
 };
 use crate::{
@@ -33,9 +33,9 @@ const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
 const BURST_US: u64 = 10_000_000;
 /// As other listeners are written to.
 const WRITE_EVERY: Duration = Duration::from_secs(1);
-/// How often is looked for the first frame, and how long a log that is being copied is given to come up to now.
+/// How often is looked for the first frame, and for how long at least.
 const JOIN_EVERY: Duration = Duration::from_millis(50);
-const CURRENT_LIMIT: Duration = Duration::from_secs(1);
+const JOIN_LIMIT_MIN: Duration = Duration::from_secs(3);
 /// A page reads all that comes; one that does not has gone, and can ask for the rest.
 const WRITE_LIMIT: Duration = Duration::from_secs(30);
 
@@ -121,10 +121,9 @@ async fn join(
     packed: Vec<String>,
 ) -> Result<PieceReader, Refuse> {
     let began = Instant::now();
-    while began.elapsed() < hold_of(ctx, live.name()).clamp(CURRENT_LIMIT * 2, WRITE_LIMIT) {
+    while began.elapsed() < hold_of(ctx, live.name()).clamp(JOIN_LIMIT_MIN, WRITE_LIMIT) {
         let has_next = after.is_some_and(|after| live.newest() >= Some(after));
-        let is_current = !live.catching_up() && (live.live() || !may_be_old(ctx, live.name()));
-        if has_next || is_current || began.elapsed() >= CURRENT_LIMIT {
+        if has_next || is_current(ctx, live, began.elapsed()) {
             if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
                 return Err(Refuse::Other(
                     415,

@@ -72,6 +72,16 @@ fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
     }
 }
 
+/// The last turn was in the middle of a copy.
+#[test]
+fn a_burst_ends_now_where_the_chunks_end_long_ago() {
+    let (mut log, mut chunks) = (log(), Chunks::default());
+    fill(&mut log, 50, 1);
+    chunks.seal(&log);
+    fill(&mut log, 200, 1);
+    assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [198, 199, 200]);
+}
+
 /// One who went on after a pause had the burst made anew for the next who came.
 #[test]
 fn who_join_before_the_next_chunk_share_one_burst() {

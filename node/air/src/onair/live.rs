@@ -13,7 +13,7 @@ use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{
     EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title, hls::SegmentMark,
 };
-use autoradio_policy::MountLoad;
+use autoradio_policy::{ClusterView, MountLoad, lag};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -22,17 +22,16 @@ use tracing_mutex::stdsync::{Mutex, RwLock};
 use super::awake_clock::AwakeClock;
 
 mod cursor;
-mod guards;
 mod listening;
 mod saved;
+mod source_handle;
 #[cfg(test)]
 mod tests;
 mod way;
 
 pub(crate) use cursor::{Cursor, LineId, Next};
-pub(super) use guards::CatchingUp;
-pub use guards::SourceHandle;
 pub use listening::Listening;
+pub use source_handle::SourceHandle;
 use way::Line;
 pub(crate) use way::Way;
 
@@ -119,8 +118,8 @@ pub struct LiveMount {
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
-    /// How far the log that is copied goes, while it is copied.
-    copied_upto: Mutex<Option<Position>>,
+    /// How far other nodes' logs were said to go. It outlasts the connection that said it: a copy may change its upstream halfway.
+    end_elsewhere: Mutex<Option<Position>>,
 }
 
 impl LiveMount {
@@ -144,7 +143,7 @@ impl LiveMount {
             clock,
             last_frame: Mutex::default(),
             gaps: AtomicU32::new(0),
-            copied_upto: Mutex::default(),
+            end_elsewhere: Mutex::default(),
         }
     }
 
@@ -305,18 +304,38 @@ impl LiveMount {
         last.map(|at| self.clock.now().saturating_sub(at))
     }
 
-    /// Nobody starts in the past of a log that is being copied up to here; until the guard is dropped.
-    #[must_use]
-    pub fn catch_up(self: &Arc<Self>, upto: Position) -> CatchingUp {
-        *self.copied_upto.lock().expect(UNPOISONED) = Some(upto);
-        CatchingUp { live: self.clone() }
+    /// Notes that another node's log goes so far: nobody starts in this one before it has that frame, or one of a later epoch.
+    pub fn catch_up(&self, upto: Option<Position>) {
+        let mut end = self.end_elsewhere.lock().expect(UNPOISONED);
+        *end = (*end).max(upto);
     }
 
-    /// Whether frames are missing that are on their way.
+    /// How far the log is known to go, here or elsewhere.
+    #[must_use]
+    pub fn known_end(&self) -> Option<Position> {
+        let elsewhere = *self.end_elsewhere.lock().expect(UNPOISONED);
+        elsewhere.max(self.newest())
+    }
+
+    /// Whether frames are missing that another node has.
     #[must_use]
     pub fn catching_up(&self) -> bool {
-        let upto = *self.copied_upto.lock().expect(UNPOISONED);
-        upto.is_some_and(|upto| self.newest() < Some(upto))
+        // The end is read first: a frame that comes between the two looks is then no reason to wait.
+        self.known_end() > self.newest()
+    }
+
+    /// How far the living nodes have said that their logs go.
+    #[must_use]
+    pub fn reported_end(&self, view: &ClusterView) -> Option<Position> {
+        let (_, (epoch, seq)) = lag::furthest(view, &self.name, None)?;
+        // What a log without frames reports.
+        Some(Position { epoch, seq }).filter(|end| *end != Position::default())
+    }
+
+    /// Whether this log's newest frames are the past, as far as this node can tell: it is being copied, or was not for a while.
+    #[must_use]
+    pub fn is_behind(&self, view: &ClusterView) -> bool {
+        self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
     /// What the source sends that was here last: `mp3 44100 Hz stereo`; empty where there was none.

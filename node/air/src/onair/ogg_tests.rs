@@ -49,7 +49,7 @@ async fn heard(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     let mut listeners = [live.listen(), live.listen().with_one_chain(true)];
     let (mut heard, mut numbers) = ([Vec::new(), Vec::new()], [0; 2]);
     for ((listening, heard), upto) in listeners.iter_mut().zip(&mut heard).zip(&mut numbers) {
-        let Joined { burst, number, .. } = listening.join(Burst::Of(Duration::from_secs(5)), false).await.unwrap();
+        let Joined { burst, number, .. } = listening.join(Burst::Of(Duration::from_secs(5))).await.unwrap();
         heard.push((count(&burst.bytes, b"OpusHead"), burst.change));
         *upto = number;
     }

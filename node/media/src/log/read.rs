@@ -162,7 +162,7 @@ impl MountLog {
         for frame in
             self.frames.iter().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue))
         {
-            if us >= least_us && bytes >= least_bytes {
+            if frame.position <= upto && us >= least_us && bytes >= least_bytes {
                 break;
             }
             if frame.position > upto {

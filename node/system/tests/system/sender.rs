@@ -105,7 +105,12 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         recordings.extend(listeners.remove(&dead).map(|listener| listener.finish(encoding)));
         let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + HEARD_BYTES).collect();
         cluster.testbed.script(&["heal", &dead.to_string()]);
+        if death % 3 == 0 {
+            // The log takes seconds to come, as on a busy machine.
+            cluster.testbed.script(&["slow", &dead.to_string(), "1"]);
+        }
         oldest_s = oldest_s.max(restart_and_hear_at_once(&mut cluster, dead, &made));
+        cluster.testbed.script(&["heal", &dead.to_string()]);
         let have_more = || listeners.values().zip(&lengths).all(|(listener, length)| listener.len() >= *length);
         wait_until("the others' listeners hear it", LIMIT, || have_more().then_some(()));
         assert!(listeners.values_mut().all(Recording::connected), "they stay connected");

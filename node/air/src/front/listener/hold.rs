@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use autoradio_machine::{Mount, MountName};
 use autoradio_policy::fallback;
+use tokio::time::{Instant, timeout};
 
 use crate::{
     context::Context,
     front::{admission::has_source, connection::Front},
+    onair::LiveMount,
     origin::source_timeout,
 };
 
@@ -17,6 +19,9 @@ pub(super) const RETURN_LIMIT: Duration = Duration::from_secs(3);
 const HANGS_AFTER: Duration = Duration::from_secs(10);
 /// Listeners of a mount that has a fallback are held so long beyond the moment when that begins.
 const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
+/// How long a log without new frames is doubted whose source is elsewhere: by then the other nodes have said how far they are.
+const DOUBT_LIMIT: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Whether there is something to be heard, or will be in a moment.
 pub(in crate::front) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
@@ -50,10 +55,21 @@ fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
         && ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent >= HANGS_AFTER)
 }
 
-/// Whether somebody holds the mount whose frames may not be in this node's log yet.
-pub(in crate::front) fn may_be_old(ctx: &Context, mount: &MountName) -> bool {
-    let epochs = ctx.on_air.get(mount).and_then(|live| Some((live.source()?.epoch, live.newest()?.epoch)));
-    has_source(ctx, mount) && epochs.is_none_or(|(source, logged)| source != logged)
+/// Waits until the log is what is on air now, however long that takes: the caller has the limit.
+pub(in crate::front) async fn until_current(ctx: &Context, live: &LiveMount) {
+    let (began, mut appends) = (Instant::now(), live.appends());
+    while !is_current(ctx, live, began.elapsed()) {
+        // The view changes too.
+        let _nothing_came = timeout(LOOK_EVERY, appends.changed()).await;
+    }
+}
+
+/// Whether who has waited so long may start in this log: never in one that is known to be behind, and after a moment in one that
+/// only may be, since its source may be silent.
+pub(in crate::front) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
+    let is_fed_here = || live.source().zip(live.newest()).is_some_and(|(source, newest)| source.epoch == newest.epoch);
+    !live.is_behind(&ctx.view.now())
+        && (live.live() || waited >= DOUBT_LIMIT || !has_source(ctx, live.name()) || is_fed_here())
 }
 
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.

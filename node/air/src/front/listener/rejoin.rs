@@ -5,9 +5,9 @@ use std::time::Duration;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container};
 use bytes::Buf;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
-use super::{Ended, JOIN_LIMIT, Listener, Progress};
+use super::{Ended, Listener, Progress, join_now};
 use crate::{
     context::Context,
     onair::{Burst, Joined, Listening},
@@ -26,8 +26,8 @@ impl Listener {
 
 impl Progress {
     /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
-    pub(super) async fn rejoin(&mut self, listening: &mut Listening, may_be_old: bool) -> Result<(), Ended> {
-        let joined = timeout(JOIN_LIMIT, listening.join(Burst::Of(Duration::ZERO), may_be_old)).await;
+    pub(super) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
+        let joined = join_now(ctx, listening, Burst::Of(Duration::ZERO)).await;
         let Joined { mut burst, start: (chain, header_bytes), number } =
             joined.map_err(|_| Ended::NoSource)?.ok_or(Ended::Deleted)?;
         let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);

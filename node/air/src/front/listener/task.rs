@@ -10,7 +10,7 @@ use tokio::{
 use super::{
     ASK_EVERY, Ended, Listener, Progress,
     fanout::Entry,
-    hold::{hold_of, is_held, may_be_old},
+    hold::{hold_of, is_held},
 };
 use crate::{
     context::Context,
@@ -113,7 +113,7 @@ impl Listener {
                 }
             }
             if progress.rejoins {
-                Box::pin(progress.rejoin(listening, may_be_old(ctx, mount))).await?;
+                Box::pin(progress.rejoin(ctx, listening)).await?;
                 continue;
             }
             if may_be_row

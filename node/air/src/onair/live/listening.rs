@@ -7,16 +7,13 @@ use std::{
 
 use autoradio_media::MountLog;
 use autoradio_watched::{News, Watched};
-use tokio::{sync::watch, time::timeout};
+use tokio::sync::watch;
 
 use super::{Cursor, LineId, LiveMount, Sealed, UNPOISONED, Way};
 use crate::onair::{
     Burst,
     chunks::{Chunk, Joined, Missed},
 };
-
-/// How long a log is given to come up to now: all that a node keeps is copied in well under a second.
-const CURRENT_LIMIT: Duration = Duration::from_secs(2);
 
 /// A listener's place.
 #[derive(Debug)]
@@ -71,36 +68,29 @@ impl Listening {
         }
     }
 
-    /// Headers and burst, as soon as there is a frame to start at; `None` if the mount ends first. Where the source is
-    /// `elsewhere`, a log that is old or is being copied is given a moment to come up to now.
-    pub async fn join(&mut self, burst: Burst, elsewhere: bool) -> Option<Joined> {
-        // A log that does not come up to now is better than none.
-        let _late = timeout(CURRENT_LIMIT, self.current(elsewhere)).await;
+    /// Headers and burst, as soon as there is a frame to start at in a log that is not being copied; `None` if the mount ends first.
+    pub async fn join(&mut self, burst: Burst) -> Option<Joined> {
         let least = |log: &MountLog| burst.least(log.newest().and_then(|newest| log.container(newest.epoch)));
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();
             self.choose();
-            if let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least(log))) {
+            // In this order: how far the log goes is noted before its frames are appended.
+            if self.live.newest().is_some()
+                && !self.live.catching_up()
+                && let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least(log)))
+            {
                 return Some(joined);
             }
             if self.sealed.look(|sealed| sealed.ended) || appends.changed().await.is_err() {
                 return None;
             }
-            // What came may be the oldest frames of a copy that has only now begun.
-            let _late = timeout(CURRENT_LIMIT, self.current(false)).await;
         }
     }
 
-    async fn current(&self, elsewhere: bool) {
-        let mut appends = self.live.appends();
-        loop {
-            appends.mark_unchanged();
-            let current = !self.live.catching_up() && (!elsewhere || self.live.live());
-            if current || self.sealed.look(|sealed| sealed.ended) || appends.changed().await.is_err() {
-                return;
-            }
-        }
+    /// The mount.
+    pub(crate) fn live(&self) -> &LiveMount {
+        &self.live
     }
 
     /// The chunk after `number`, waited for; `Ok(None)` when the mount ends.

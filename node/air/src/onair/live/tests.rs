@@ -22,28 +22,33 @@ fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
     live.append(seqs.map(frame).collect(), None).unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
     let live = mount();
     let mut listening = live.listen();
-    let copying = live.catch_up(Position { epoch: 1, seq: 30 });
-    append(&live, 0..=10);
-    let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2)), true), async {
-        tokio::task::yield_now().await;
-        append(&live, 11..=30);
+    let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2))), async {
+        for (end, seqs) in [(30, 0..=10), (20, 11..=20), (30, 21..=30)] {
+            // However slowly it comes, and from an upstream that has less.
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            live.catch_up(Some(Position { epoch: 1, seq: end }));
+            append(&live, seqs);
+        }
     });
     assert_eq!(joined.unwrap().burst.bytes[..], [29, 30]);
-    drop(copying);
     assert!(!live.catching_up());
 }
 
-#[tokio::test]
-async fn a_log_that_never_comes_up_to_now_is_better_than_none() {
+#[test]
+fn an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch() {
     let live = mount();
+    live.catch_up(Some(Position { epoch: 1, seq: 30 }));
     append(&live, 0..=10);
-    let _copying = live.catch_up(Position { epoch: 1, seq: 30 });
-    let joined = live.listen().join(Burst::Of(Duration::from_secs(1)), true).await;
-    assert_eq!(joined.unwrap().burst.bytes[..], [10]);
+    assert!(live.catching_up());
+    live.begin_epoch(EpochStart { epoch: 2, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+    let position = Position { epoch: 2, seq: 0 };
+    let frame = Frame { position, kind: FrameKind::Join, duration_us: 1, data: Bytes::from_static(b"x") };
+    live.append(vec![frame], None).unwrap();
+    assert!(!live.catching_up());
 }
 
 #[test]

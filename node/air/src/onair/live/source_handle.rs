@@ -1,21 +1,8 @@
-//! What somebody has of a mount's log for as long as the guard lives.
+//! The place of a mount's source on this node, held for as long as its connection lives.
 
 use std::{sync::Arc, time::Duration};
 
 use super::{LiveMount, Source, UNPOISONED};
-
-/// A log that is being copied.
-#[derive(Debug)]
-pub struct CatchingUp {
-    pub(super) live: Arc<LiveMount>,
-}
-
-impl Drop for CatchingUp {
-    fn drop(&mut self) {
-        *self.live.copied_upto.lock().expect(UNPOISONED) = None;
-        self.live.appended.send_modify(|n| *n += 1);
-    }
-}
 
 /// The place of a mount's source on this node; free again when dropped.
 #[derive(Debug)]
