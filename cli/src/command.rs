@@ -11,7 +11,6 @@ use tonic::{Response, Status, service::interceptor::InterceptedService, transpor
 
 use crate::{
     args::{ClusterCommand, Command, Output, RouteCommand},
-    clean,
     connect::Target,
     error::{CliError, Effect},
     exit::Exit,
@@ -19,6 +18,7 @@ use crate::{
     login::{Bearer, Login},
     mount_settings::Settings,
     render::{self, Look},
+    sanitize,
 };
 
 /// What a command came to.
@@ -154,7 +154,7 @@ impl Session {
         let request = DeleteMountRequest { name: name.into() };
         let ask = async |mut admin: Admin| admin.delete_mount(request).await;
         self.ask(&format!("delete-mount {name}"), Effect::Changes, ask).await?;
-        let said = || format!("{} is deleted.\n", clean::line(name));
+        let said = || format!("{} is deleted.\n", sanitize::line(name));
         Ok(self.done(said, || json::Deleted { deleted: name.into() }))
     }
 
@@ -171,7 +171,7 @@ impl Session {
         let verb = if drained { "drain" } else { "undrain" };
         let ask = async |mut admin: Admin| admin.set_drained(request).await;
         self.ask(&format!("{verb} {node}"), Effect::Changes, ask).await?;
-        let said = || match (clean::line(node), drained) {
+        let said = || match (sanitize::line(node), drained) {
             (node, true) => format!(
                 "{node} is drained: no new listeners or sources there; those it has stay. Undo: radioctl undrain {node}\n"
             ),

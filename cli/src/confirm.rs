@@ -10,12 +10,12 @@ use std::{
 
 use crate::{
     args::{ClusterCommand, Command, UserCommand},
-    clean,
     dj::{DjCommand, SourceCommand},
     error::CliError,
     files::FileCommand,
     members_and_backups::NodeCommand,
     ops::OpsCommand,
+    sanitize,
 };
 
 /// How long the question stands at a terminal.
@@ -44,7 +44,7 @@ struct Question {
 fn question(command: &Command) -> Option<Question> {
     let (what, text, yes) = match command {
         Command::DeleteMount { name, yes } => {
-            let name = clean::line(name);
+            let name = sanitize::line(name);
             let text = format!("Delete {name}, its password and its settings, and cut its source off?");
             (format!("delete-mount {name}"), text, yes)
         }
@@ -54,12 +54,12 @@ fn question(command: &Command) -> Option<Question> {
             yes,
         ),
         Command::ResetPassword { name, yes } => {
-            let name = clean::line(name);
+            let name = sanitize::line(name);
             let text = format!("Make a new password for {name}? Encoders that have the old one are not let in again.");
             (format!("reset-password {name}"), text, yes)
         }
         Command::Node(NodeCommand::Remove { node, yes }) => {
-            let node = clean::line(node);
+            let node = sanitize::line(node);
             let text = format!("Remove {node} from the cluster? It can come back under a new id only.");
             (format!("node remove {node}"), text, yes)
         }
@@ -68,23 +68,23 @@ fn question(command: &Command) -> Option<Question> {
             ("node leave".into(), text.into(), yes)
         }
         Command::User { command: UserCommand::Delete { name, yes } } => {
-            let name = clean::line(name);
+            let name = sanitize::line(name);
             (format!("user delete {name}"), format!("Delete the user {name}, and log it out everywhere?"), yes)
         }
         Command::User { command: UserCommand::ResetPassword { name, yes } } => {
-            let name = clean::line(name);
+            let name = sanitize::line(name);
             let text = format!("Make a new password for {name}, and log it out everywhere?");
             (format!("user reset-password {name}"), text, yes)
         }
         Command::Dj { command: DjCommand::Delete { mount, name, yes } } => {
-            let (mount, name) = (clean::line(mount), clean::line(name));
+            let (mount, name) = (sanitize::line(mount), sanitize::line(name));
             (format!("dj delete {mount} {name}"), format!("Let {name} send to {mount} no more, and cut him off?"), yes)
         }
         Command::File(FileCommand::Delete { name, yes }) => {
-            (format!("delete-file {}", clean::line(name)), "Delete the file on all nodes?".into(), yes)
+            (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
-            let mount = clean::line(mount);
+            let mount = sanitize::line(mount);
             (format!("source kick {mount}"), format!("Cut off the source of {mount}?"), yes)
         }
         Command::Cluster { command: ClusterCommand::Secure { yes, .. } } => {

@@ -9,11 +9,10 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
-    clean,
     command::{Admin, Outcome, Session},
     duration,
     error::{CliError, Effect},
-    json, render,
+    json, render, sanitize,
 };
 
 /// What to do with djs.
@@ -140,7 +139,7 @@ impl Session {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
                 let ask = async |mut admin: Admin| admin.delete_dj(request).await;
                 self.ask(&format!("dj delete {mount} {name}"), Effect::Changes, ask).await?;
-                let said = || format!("{} may send to {} no more.\n", clean::line(name), clean::line(mount));
+                let said = || format!("{} may send to {} no more.\n", sanitize::line(name), sanitize::line(mount));
                 Ok(self.done(said, || json::Deleted { deleted: name.into() }))
             }
         }
@@ -168,7 +167,8 @@ impl Session {
         let ask =
             async |mut admin: Admin| admin.take_over(TakeOverRequest { mount: mount.into(), user: user.into() }).await;
         let open_ms = self.ask(&format!("source takeover {mount} {user}"), Effect::Changes, ask).await?.open_ms;
-        let (path, who, open) = (clean::line(mount), clean::line(user), duration::show(Duration::from_millis(open_ms)));
+        let (path, who, open) =
+            (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
         let said = || format!("{path} goes to {who}: now if that encoder waits, else when it comes within {open}.\n");
         Ok(self.done(said, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
@@ -177,7 +177,7 @@ impl Session {
         let request = KickSourceRequest { mount: mount.into() };
         let ask = async |mut admin: Admin| admin.kick_source(request).await;
         let source = self.ask(&format!("source kick {mount}"), Effect::Changes, ask).await?.source;
-        let said = || format!("The source of {} is cut off: {}.\n", clean::line(mount), clean::line(&source));
+        let said = || format!("The source of {} is cut off: {}.\n", sanitize::line(mount), sanitize::line(&source));
         Ok(self.done(said, || Kicked { kicked: &source }))
     }
 }

@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 use autoradio_send::SendError;
 use tonic::{Code, Status};
 
-use crate::{clean, duration, exit::Exit};
+use crate::{duration, exit::Exit, sanitize};
 
 /// Whether a call changes something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ fn after_timeout(effect: Effect) -> &'static str {
 fn answer(status: &Status) -> String {
     let message = match status.message() {
         "" => status.code().description().to_owned(),
-        message => clean::line(message),
+        message => sanitize::line(message),
     };
     match status.code() {
         Code::Unavailable if !message.contains("majority") => format!("no majority takes changes now: {message}"),

@@ -8,10 +8,9 @@ use serde_json::json;
 use tokio::{fs::File, io::AsyncReadExt, time::Instant};
 
 use crate::{
-    clean,
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
-    render,
+    render, sanitize,
 };
 
 /// What a node takes at once.
@@ -61,7 +60,7 @@ impl Session {
             FileCommand::Delete { name, .. } => {
                 let ask = async |mut admin: Admin| admin.delete_file(DeleteFileRequest { name: name.clone() }).await;
                 self.ask(&format!("delete-file {name}"), Effect::Changes, ask).await?;
-                Ok(self.done(|| format!("{} is deleted.\n", clean::line(name)), || json!({"deleted": name})))
+                Ok(self.done(|| format!("{} is deleted.\n", sanitize::line(name)), || json!({"deleted": name})))
             }
         }
     }
@@ -82,7 +81,7 @@ impl Session {
                 .await?
                 .upload;
         }
-        let shown = clean::line(name);
+        let shown = sanitize::line(name);
         let said =
             || format!("The cluster has {shown}. To play it: radioctl edit-mount MOUNT --fallback 'file:{shown}'\n");
         Ok(self.done(said, || json!({"file": {"name": name, "bytes": total_bytes}})))

@@ -96,7 +96,7 @@ fn ask(user: &str) -> Result<String, CliError> {
         return Err(CliError::NoPassword(text.into()));
     }
     let mut stderr = io::stderr();
-    let asked = write!(stderr, "Password of {}: ", crate::clean::line(user));
+    let asked = write!(stderr, "Password of {}: ", crate::sanitize::line(user));
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let quiet = crossterm::terminal::enable_raw_mode().is_ok();
     let read = if quiet { raw_line() } else { io::stdin().lock().lines().next().unwrap_or(Ok(String::new())) };

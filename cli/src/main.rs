@@ -1,7 +1,7 @@
 //! `radioctl`: the administrator's command line of autoradio.
 
 mod args;
-mod clean;
+mod cluster_settings;
 mod command;
 mod confirm;
 mod connect;
@@ -24,9 +24,9 @@ mod people;
 mod progress;
 mod render;
 mod route;
+mod sanitize;
 mod screen;
 mod send;
-mod shared;
 mod tls;
 mod trust;
 
@@ -154,7 +154,7 @@ fn report(error: &CliError, output: Output) -> Exit {
 
 fn failure(exit: Exit, message: &str, output: Output) -> String {
     match output {
-        Output::Table => format!("radioctl: {}", clean::line(message)),
+        Output::Table => format!("radioctl: {}", sanitize::line(message)),
         Output::Json => {
             let error = json::Fault { code: exit.word(), message: message.into() };
             json::text(&json::Failure { error }, true)

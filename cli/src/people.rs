@@ -12,10 +12,9 @@ use tonic::{Response, Status};
 
 use crate::{
     args::{AuthCommand, UserCommand},
-    clean,
     command::{ANSWER_MAX, Connection, Outcome, Session},
     error::{CliError, Effect},
-    json, render,
+    json, render, sanitize,
 };
 
 type People = PeopleClient<Connection>;
@@ -110,7 +109,7 @@ impl Session {
                 let request = DeleteUserRequest { name: name.clone() };
                 let ask = async |mut people: People| people.delete_user(request).await;
                 self.ask_people(&format!("user delete {name}"), Effect::Changes, ask).await?;
-                let said = || format!("{} is deleted, and logged out everywhere.\n", clean::line(name));
+                let said = || format!("{} is deleted, and logged out everywhere.\n", sanitize::line(name));
                 Ok(self.done(said, || json::Deleted { deleted: name.into() }))
             }
             UserCommand::ResetPassword { name, .. } => {

@@ -21,11 +21,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     args::{LoginArgs, Output},
-    clean,
     error::CliError,
     exit::Exit,
     login::Login,
-    tls,
+    sanitize, tls,
 };
 
 /// What its help ends with.
@@ -140,9 +139,9 @@ impl Line {
             Output::Json => crate::json::text(status, true) + "\n",
             Output::Table if self.is_screen => {
                 let width = crate::look().width.map_or(usize::MAX, |columns| usize::from(columns).saturating_sub(1));
-                format!("\r{}\u{1b}[K", clean::line(&status.to_string()).chars().take(width).collect::<String>())
+                format!("\r{}\u{1b}[K", sanitize::line(&status.to_string()).chars().take(width).collect::<String>())
             }
-            Output::Table => clean::line(&status.to_string()) + "\n",
+            Output::Table => sanitize::line(&status.to_string()) + "\n",
         };
         let mut out = io::stdout().lock();
         // That nobody reads it takes no station off the air.

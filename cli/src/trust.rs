@@ -15,12 +15,11 @@ use tonic::{Response, Status, transport::Channel};
 
 use crate::{
     args::{Role, TokenCommand},
-    clean,
     command::{Outcome, Session, failed},
     duration,
     error::{CliError, Effect},
     exit::Exit,
-    render,
+    render, sanitize,
 };
 
 /// How often it is looked at how far the change to TLS is.
@@ -105,13 +104,15 @@ impl Session {
         let info = info.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's number" })?;
         if io::stdout().is_terminal() {
             // Beside the word itself, which may go into a file.
-            let host = clean::line(&host);
+            let host = sanitize::line(&host);
             let valid = duration::show(ttl);
             let hint = format!("Lets one node in, once, within {valid}. There: autoradio-node join {host}");
             let _ = writeln!(io::stderr(), "{hint}");
         }
-        Ok(self
-            .done(|| format!("{}\n", clean::line(&token)), || Made { token: token.clone(), info: info.clone().into() }))
+        Ok(self.done(
+            || format!("{}\n", sanitize::line(&token)),
+            || Made { token: token.clone(), info: info.clone().into() },
+        ))
     }
 
     pub(crate) async fn secure(&self, wait: Duration) -> Result<Outcome, CliError> {
@@ -130,7 +131,7 @@ impl Session {
             let news = [waiting_for, advice].concat();
             if news != told {
                 // Progress is for people; there is nowhere to say that it could not be told.
-                let _ = writeln!(io::stderr(), "waiting for: {}", clean::line(&news.join("; ")));
+                let _ = writeln!(io::stderr(), "waiting for: {}", sanitize::line(&news.join("; ")));
                 told = news;
             }
             sleep(LOOK_EVERY).await;
@@ -164,10 +165,10 @@ fn not_yet(waiting_for: &[String], advice: &[String], wait: Duration) -> String 
         "Not all nodes within {}: waiting for {}. Both ways are open until then; it goes on by itself as soon as they have \
          changed.\n",
         duration::show(wait),
-        clean::line(&waiting_for.join(", "))
+        sanitize::line(&waiting_for.join(", "))
     );
     for advice in advice {
-        text.push_str(&format!("{}.\n", clean::line(advice)));
+        text.push_str(&format!("{}.\n", sanitize::line(advice)));
     }
     text
 }

@@ -6,7 +6,7 @@ use autoradio_air::{Reporter, onair::OnAir};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_process::connection_limits::Fair;
-use autoradio_process::lasting::Lasting;
+use autoradio_process::supervisor::Lasting;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{

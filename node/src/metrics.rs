@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use autoradio_process::{hardware, life::Life};
+use autoradio_process::{hardware, uptime::Life};
 use prometheus_client::{
     encoding::text::{encode_eof, encode_registry},
     metrics::counter::Counter,

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::parcel;
+use autoradio_process::fd_bundle;
 use sd_notify::NotifyState;
 
 /// How long systemd is given to make room for a descriptor.
@@ -61,7 +61,7 @@ pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     socket.set_write_timeout(Some(STORE_LIMIT))?;
     socket.send(format!("FDSTOREREMOVE=1\nFDNAME={name}\n").as_bytes())?;
     // Without FDPOLL=0 systemd drops a socket whose other end is closed.
-    parcel::send(&socket, format!("FDSTORE=1\nFDNAME={name}\nFDPOLL=0\n").as_bytes(), &[descriptor])
+    fd_bundle::send(&socket, format!("FDSTORE=1\nFDNAME={name}\nFDPOLL=0\n").as_bytes(), &[descriptor])
 }
 
 /// Takes a descriptor out of systemd's store.

@@ -5,9 +5,9 @@ use std::{io, sync::Arc};
 use crate::{
     database::{Database, Sync},
     disk::{Moved, Tree},
+    journal_over_sled::UNPOISONED,
     memtable::{Carried, Memtable, Picture},
     panics::caught,
-    sled_disk::UNPOISONED,
     threads::{
         Mutex,
         mpsc::{Receiver, Sender, TryRecvError, channel},

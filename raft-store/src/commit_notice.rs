@@ -11,7 +11,7 @@ use openraft::{CommittedLeaderId, raft::AppendEntriesRequest};
 
 use crate::{
     Consensus, ConsensusError, Proposed, RpcKind, network,
-    rounds::stopped,
+    read_index::stopped,
     types::{LogId, TypeConfig, Vote},
 };
 

@@ -29,7 +29,7 @@ use crate::{
     clock::Moment,
     network,
     quorum::Quorum,
-    rounds::{read, stopped, within},
+    read_index::{read, stopped, within},
     types::LogId,
     votes::ballot,
 };

@@ -22,7 +22,7 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind, TransportError,
     election::ELECTION_MAX,
     network,
-    rounds::{read, stopped},
+    read_index::{read, stopped},
     types::{LogId, TypeConfig, Vote},
     votes::Ballot,
 };

@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 
 use crate::{
     Consensus, ConsensusError,
-    rounds::{within, write_error},
+    read_index::{within, write_error},
     types::Peer,
 };
 

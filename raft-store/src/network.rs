@@ -19,8 +19,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     RpcKind, Transport, TransportError,
+    disk_full_guard::FullPeers,
     disk_waits::DiskWaits,
-    full_peers::FullPeers,
     handover::Chosen,
     quorum::Quorum,
     types::{LogId, Peer, TypeConfig},

@@ -15,16 +15,15 @@ use crate::{
     files,
     folder_files::FolderFiles,
     identity,
+    journal_over_sled::SledDisk,
     log::LogStore,
-    network,
-    outdated::Outdated,
-    quarantine,
+    network, quarantine,
     quorum::Quorum,
-    sled_disk::SledDisk,
     sled_folder::fault,
     snapshot::{Kept, Snapshots},
     state::StateMachine,
     types::Metrics,
+    version_too_old::Outdated,
     watermark::Watermark,
 };
 
@@ -162,7 +161,7 @@ pub(crate) fn state(
 }
 
 /// openraft beats once in so many of its calls' limits, and looks at its timers: what depends on them is done by ours, in
-/// `pulse.rs` and `election.rs`.
+/// `leader_heartbeat.rs` and `election.rs`.
 pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     let call_limit_ms = u64::try_from(network::CALL_LIMIT.as_millis()).unwrap_or(u64::MAX / 4);
     Config {

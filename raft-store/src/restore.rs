@@ -18,10 +18,10 @@ use openraft::{
 use crate::{
     Consensus, Identity, Observer, Options, StoreError, files,
     open::{self, Folder},
-    outdated::Outdated,
     snapshot::{Kept, Snapshots},
     state::StateMachine,
     types::{LogId, Membership, Peer, SnapshotMeta, StorageError},
+    version_too_old::Outdated,
 };
 
 /// What a folder has.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Consensus, ConsensusError, RpcKind, Transport, network,
-    rounds::{read, stopped},
+    read_index::{read, stopped},
     snapshot::{Kept, Snapshots},
     threads::Mutex,
     types::SnapshotMeta,

@@ -14,11 +14,11 @@ use crate::{
     applied::Applied,
     critical_tasks::CriticalTask,
     last_proposal::LastProposal,
-    outdated::Outdated,
     shared::SharedMachine,
     snapshot::{Kept, Snapshots},
     types::{Entry, LogId, Membership, Outcome, Reply, Snapshot, SnapshotMeta, StorageError, TypeConfig},
     unsynced_appends::UnsyncedAppends,
+    version_too_old::Outdated,
 };
 
 /// The machine with what openraft must know of it.

@@ -10,7 +10,7 @@ pub(crate) use members_and_backups::{Nodes, Recovery, Removed, Restored};
 use autoradio_proto::admin as wire;
 use serde::Serialize;
 
-use crate::clean;
+use crate::sanitize;
 
 /// `status`.
 #[derive(Debug, Serialize)]
@@ -247,7 +247,7 @@ pub(crate) struct Fault {
 /// Text for a program: several lines, or one.
 pub(crate) fn text(value: &impl Serialize, one_line: bool) -> String {
     let written = if one_line { serde_json::to_string(value) } else { serde_json::to_string_pretty(value) };
-    clean::json(&written.expect("these structs have string keys and no fallible parts"))
+    sanitize::json(&written.expect("these structs have string keys and no fallible parts"))
 }
 
 /// Where to listen, as playlists.

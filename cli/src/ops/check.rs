@@ -4,11 +4,11 @@ use autoradio_proto::admin::{StatusReply, StatusRequest};
 use serde_json::json;
 
 use crate::{
-    clean,
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
     render::is_on_air,
+    sanitize,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ impl State {
 
     fn line(self, text: &str, figures: &str) -> String {
         // A bar begins the figures.
-        format!("AUTORADIO {} - {}{figures}\n", self.told().0, clean::line(text).replace('|', "/"))
+        format!("AUTORADIO {} - {}{figures}\n", self.told().0, sanitize::line(text).replace('|', "/"))
     }
 }
 

@@ -12,11 +12,10 @@ use tonic::Streaming;
 use super::Ops;
 use crate::{
     args::Output,
-    clean,
     command::{Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
-    json, render,
+    json, render, sanitize,
 };
 
 /// Between two tries at a node that is away: as often as `status --watch` asks.
@@ -56,5 +55,5 @@ impl Session {
 }
 
 fn say(notice: &str) -> Result<(), CliError> {
-    writeln!(io::stderr(), "radioctl: {}", clean::line(notice)).map_err(CliError::Output)
+    writeln!(io::stderr(), "radioctl: {}", sanitize::line(notice)).map_err(CliError::Output)
 }

@@ -8,10 +8,9 @@ use serde_json::{Value, json};
 
 use super::{EVENTS, Ops};
 use crate::{
-    clean,
     command::{Outcome, Session},
     error::{CliError, Effect},
-    input, render,
+    input, render, sanitize,
 };
 
 #[derive(Debug, Subcommand)]
@@ -55,7 +54,7 @@ impl Session {
                 return Ok(self.done(|| render::hooks(&hooks, self.look), all));
             }
         };
-        let said = || clean::line(&format!("Hook {} is {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
+        let said = || sanitize::line(&format!("Hook {} is {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
         Ok(self.done(said, || json!({"hook": object(&hook)})))
     }
 }

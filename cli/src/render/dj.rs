@@ -8,11 +8,11 @@ use super::{
     people::time,
     table::{Column, table},
 };
-use crate::clean;
+use crate::sanitize;
 
 /// A new dj, with what his encoder needs.
 pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
-    let (name, path) = (clean::line(&dj.name), clean::line(&mount.name));
+    let (name, path) = (sanitize::line(&dj.name), sanitize::line(&mount.name));
     let own = MountInfo { username: dj.name.clone(), ..mount.clone() };
     let lost = format!("radioctl dj delete {path} {name}, and create him anew");
     format!("{name} may send to {path}{}.\n{}", times(dj), encoder(&own, password, &lost))
@@ -23,7 +23,7 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], look: Look) -> String {
     if djs.is_empty() {
         return format!(
             "Only the mount's own user sends to it. Add somebody: radioctl dj create {} NAME\n",
-            clean::line(mount)
+            sanitize::line(mount)
         );
     }
     let columns =

@@ -13,7 +13,7 @@ use super::{
     table::{Column, table},
     units::plural,
 };
-use crate::{clean, duration};
+use crate::{duration, sanitize};
 
 /// The nodes, and what their number is good for.
 pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
@@ -35,7 +35,7 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
         out += &format!("{}\n", look.wrap(&line, 0));
     }
     if let Some(silent) = reply.nodes.iter().find(|node| node.state == "silent") {
-        let name = clean::line(&silent.name);
+        let name = sanitize::line(&silent.name);
         out += &format!("If {name} is gone for good: radioctl node remove {name}\n");
     }
     out
@@ -45,10 +45,10 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
 fn transcoders(nodes: &[NodeInfo]) -> Vec<String> {
     let mut alike: BTreeMap<(&str, String), Vec<String>> = BTreeMap::new();
     for node in nodes.iter().filter(|node| !node.encodes.is_empty()) {
-        alike.entry((&node.transcoder, node.encodes.join(", "))).or_default().push(clean::line(&node.name));
+        alike.entry((&node.transcoder, node.encodes.join(", "))).or_default().push(sanitize::line(&node.name));
     }
     let line = |((program, codecs), names): (&(&str, String), &Vec<String>)| {
-        format!("Transcoding to {} on {} ({}).", clean::line(codecs), names.join(", "), clean::line(program))
+        format!("Transcoding to {} on {} ({}).", sanitize::line(codecs), names.join(", "), sanitize::line(program))
     };
     alike.iter().map(line).collect()
 }
@@ -74,7 +74,7 @@ pub(crate) fn left(reply: &RemoveNodeReply) -> String {
 }
 
 fn label(reply: &RemoveNodeReply) -> String {
-    clean::line(if reply.name.is_empty() { &reply.id } else { &reply.name })
+    sanitize::line(if reply.name.is_empty() { &reply.id } else { &reply.name })
 }
 
 /// What those who are left can bear.
@@ -105,17 +105,17 @@ pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
              Next: radioctl status, then on each other host, with its data folder moved away: autoradio-node join {}\n",
             reply.cluster_id,
             reply.new_cluster_id,
-            clean::line(&reply.name),
+            sanitize::line(&reply.name),
             reply.revision,
-            clean::line(&reply.name),
-            clean::line(&reply.kept_in),
-            clean::line(&reply.name),
+            sanitize::line(&reply.name),
+            sanitize::line(&reply.kept_in),
+            sanitize::line(&reply.name),
         );
     }
     let mut out = format!("Cluster {} has no majority. Its voters, as this node hears them:\n\n", reply.cluster_id);
     let columns = [("VOTER", Column::Cut), ("STATE", Column::Text)];
     out += &table(look, &columns, reply.voters.iter().map(voter).collect());
-    let name = clean::line(&reply.name);
+    let name = sanitize::line(&reply.name);
     let answering = reply.voters.iter().filter(|voter| voter.answers).count();
     let warnings = [
         format!(

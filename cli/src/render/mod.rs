@@ -1,5 +1,6 @@
 //! What people read: from replies to text. Pure.
 
+mod cluster_settings;
 mod dj;
 mod files;
 mod members_and_backups;
@@ -7,7 +8,6 @@ mod mount;
 mod ops;
 mod people;
 mod route;
-mod shared;
 mod status;
 mod table;
 mod token;
@@ -16,6 +16,7 @@ mod units;
 #[cfg(test)]
 pub(crate) mod example;
 
+pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use files::files;
 pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
@@ -23,7 +24,6 @@ pub(crate) use mount::{created, is_on_air, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
 pub(crate) use people::{added, audit, renewed, users};
 pub(crate) use route::route;
-pub(crate) use shared::{setting, settings};
 pub(crate) use status::status;
 pub(crate) use token::tokens;
 

@@ -9,7 +9,7 @@ use super::{
     table::{Column, pairs, table},
     units::{count, kbit},
 };
-use crate::{clean, duration, json::playlist_urls};
+use crate::{duration, json::playlist_urls, sanitize};
 
 /// All mounts, a line each.
 pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
@@ -31,7 +31,7 @@ pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
 
 /// One mount, as it is and as it is set.
 pub(crate) fn show(mount: &MountInfo) -> String {
-    let mut out = format!("{}\n", clean::line(&mount.name));
+    let mut out = format!("{}\n", sanitize::line(&mount.name));
     let mut rows = vec![("on air", on_air(mount))];
     rows.extend(said("now", &mount.title));
     if !mount.origin.is_empty() {
@@ -47,7 +47,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
 
 /// A new mount with its password.
 pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
-    let made = format!("{} is ready: send to any node, listen at any node.\n", clean::line(&mount.name));
+    let made = format!("{} is ready: send to any node, listen at any node.\n", sanitize::line(&mount.name));
     if mount.settings.as_ref().is_some_and(|settings| settings.relay.is_some() || settings.transcode.is_some()) {
         return made + &listeners(mount) + &before_delegation(mount);
     }
@@ -60,8 +60,8 @@ fn before_delegation(mount: &MountInfo) -> String {
     match (server(&mount.source_url), server(&mount.node_url)) {
         (Some(domain), Some(node)) => format!(
             "\nUntil {} is delegated to the nodes, write the name or the address of a node in its place: {}\n",
-            clean::line(&domain),
-            clean::line(&node)
+            sanitize::line(&domain),
+            sanitize::line(&node)
         ),
         _ => String::new(),
     }
@@ -69,13 +69,13 @@ fn before_delegation(mount: &MountInfo) -> String {
 
 /// A mount with its new password.
 pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
-    let name = clean::line(&mount.name);
+    let name = sanitize::line(&mount.name);
     format!("{name} has a new password; the old one is not taken any more.\n")
         + &encoder(mount, password, &reset_by(mount))
 }
 
 fn reset_by(mount: &MountInfo) -> String {
-    format!("radioctl reset-password {}", clean::line(&mount.name))
+    format!("radioctl reset-password {}", sanitize::line(&mount.name))
 }
 
 /// What an encoder needs; `lost` says what to do where the password is lost.
@@ -106,7 +106,7 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     format!(
         "\nffmpeg ends when its node does; in a loop it comes back by itself, as butt, Mixxx and liquidsoap do:\n  \
          while sleep 1; do {}; done\n",
-        clean::line(&turn)
+        sanitize::line(&turn)
     )
 }
 

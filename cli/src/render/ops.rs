@@ -8,7 +8,7 @@ use super::{
     table::{Column, table},
     units::plural,
 };
-use crate::clean;
+use crate::sanitize;
 
 /// The columns before a finding's text.
 const INDENT: usize = 23;
@@ -22,8 +22,8 @@ pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
             "problem" => look.paint(Colour::Bad, "PROBLEM"),
             _ => look.paint(Colour::Poor, "note   "),
         };
-        out += &format!("{word}  {:12}  {}\n", clean::line(topic), look.wrap(&clean::line(text), INDENT));
-        for (n, line) in cure.lines().map(clean::line).enumerate() {
+        out += &format!("{word}  {:12}  {}\n", sanitize::line(topic), look.wrap(&sanitize::line(text), INDENT));
+        for (n, line) in cure.lines().map(sanitize::line).enumerate() {
             // Further lines are to be copied as they are.
             let line = if n == 0 { format!("→ {}", look.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
             out += &format!("{:INDENT$}{line}\n", "");
@@ -34,7 +34,7 @@ pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
 
 /// What was changed, or would be.
 pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, look: Look) -> String {
-    let line = |colour, text: String| look.paint(colour, &clean::line(&text)) + "\n";
+    let line = |colour, text: String| look.paint(colour, &sanitize::line(&text)) + "\n";
     let mut out = String::new();
     for change in &reply.changes {
         out += &line(Colour::Strong, format!("{} {}", change.action, change.name));
@@ -48,7 +48,7 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
             out += &line(Colour::Good, format!("  + password = {} (shown this once)", change.password));
         }
     }
-    out.extend(notes.iter().map(|note| format!("! {}\n", look.wrap(&clean::line(note), 2))));
+    out.extend(notes.iter().map(|note| format!("! {}\n", look.wrap(&sanitize::line(note), 2))));
     let [new, changed, gone] =
         ["create", "change", "delete"].map(|action| reply.changes.iter().filter(|it| it.action == action).count());
     let same = reply.unchanged;
@@ -79,5 +79,5 @@ pub(crate) fn event(event: &Value) -> String {
     let others =
         event.as_object().into_iter().flatten().filter(|(name, _)| !FIRST.contains(&name.as_str()) && *name != "id");
     let others: String = others.map(|(name, value)| format!(" {name}={value}")).collect();
-    clean::line(&format!("{time}  {kind:12}  {node}  {mount} {others}")) + "\n"
+    sanitize::line(&format!("{time}  {kind:12}  {node}  {mount} {others}")) + "\n"
 }

@@ -6,7 +6,7 @@ use super::{
     Look,
     table::{Column, pairs, table},
 };
-use crate::clean;
+use crate::sanitize;
 
 /// A user's roles with what they are for.
 fn roles(user: &UserInfo) -> String {
@@ -22,7 +22,7 @@ pub(crate) fn added(user: &UserInfo, password: &str) -> String {
     let rows = [("user", user.name.clone()), ("password", password.to_owned()), ("role", roles(user))];
     format!(
         "{} is added. The password is shown this once; only its hash is kept.\n{}",
-        clean::line(&user.name),
+        sanitize::line(&user.name),
         pairs(&rows)
     )
 }
@@ -58,13 +58,14 @@ pub(crate) fn audit(entries: &[AuditEntry]) -> String {
     }
     let one = |entry: &AuditEntry| {
         let time = time(entry.at_ms);
-        let (who, from) = (clean::line(&entry.who), clean::line(&entry.from));
-        let mut text = format!("{time}  {who} ({from}): {} {}", clean::line(&entry.action), clean::line(&entry.target));
+        let (who, from) = (sanitize::line(&entry.who), sanitize::line(&entry.from));
+        let mut text =
+            format!("{time}  {who} ({from}): {} {}", sanitize::line(&entry.action), sanitize::line(&entry.target));
         text.truncate(text.trim_end().len());
         text.push('\n');
         for (sign, value) in [('-', &entry.old), ('+', &entry.new)] {
             if !value.is_empty() {
-                text.push_str(&format!("    {sign} {}\n", clean::line(value)));
+                text.push_str(&format!("    {sign} {}\n", sanitize::line(value)));
             }
         }
         text

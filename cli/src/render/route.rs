@@ -6,7 +6,7 @@ use super::{
     Look,
     table::{Column, table},
 };
-use crate::clean;
+use crate::sanitize;
 
 /// Each node with what speaks for and against it.
 pub(crate) fn route(route: &ExplainRouteReply, look: Look) -> String {
@@ -14,7 +14,7 @@ pub(crate) fn route(route: &ExplainRouteReply, look: Look) -> String {
         [("NODE", Column::Text), ("SENT THERE", Column::Number), ("SCORE", Column::Number), ("WHY", Column::Cut)];
     let row =
         |node: &RouteInfo| vec![node.node.clone(), format!("{} %", node.share), format!("{} %", node.score), why(node)];
-    let policy = clean::line(&route.policy);
+    let policy = sanitize::line(&route.policy);
     table(look, &columns, route.nodes.iter().map(row).collect()) + &format!("By the policy {policy}\n")
 }
 

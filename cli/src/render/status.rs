@@ -9,7 +9,7 @@ use super::{
     table::{Column, table},
     units::{count, mbit, plural},
 };
-use crate::{clean, duration};
+use crate::{duration, sanitize};
 
 /// The whole screen.
 pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
@@ -20,7 +20,7 @@ pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
     }
     for problem in &reply.problems {
         let sign = if reply.quorum { look.paint(Colour::Poor, "!") } else { look.paint(Colour::Bad, "!") };
-        out += &format!("{sign} {}\n", look.wrap(&clean::line(problem), 2));
+        out += &format!("{sign} {}\n", look.wrap(&sanitize::line(problem), 2));
     }
     out += &format!("\n{}", nodes(&reply.nodes, look));
     out += &format!("\n{}", mount::list(&reply.mounts, look));
@@ -39,14 +39,14 @@ fn headline(reply: &StatusReply, look: Look) -> String {
     let on_air = reply.mounts.iter().filter(|mount| mount::is_on_air(mount)).count();
     let heard = reply.nodes.iter().filter(|node| node.state != "silent");
     let listeners = heard.map(|node| node.listeners).fold(0, u32::saturating_add);
-    let health = look.paint(colour, &format!("{sign} {}", clean::line(&reply.health)));
+    let health = look.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
     let listeners = if listeners == 1 { "1 listener".into() } else { format!("{} listeners", count(listeners)) };
     let nodes = format!("{well} of {} up", plural(reply.nodes.len(), "node"));
     let mounts = format!("{on_air} of {} on air", plural(reply.mounts.len(), "mount"));
     format!(
         "{}  {health}  as {} sees it, revision {}\n{nodes}, {mounts}, {listeners}\n",
-        look.paint(Colour::Strong, &clean::line(&name)),
-        clean::line(&reply.answered_by),
+        look.paint(Colour::Strong, &sanitize::line(&name)),
+        sanitize::line(&reply.answered_by),
         reply.revision,
     )
 }

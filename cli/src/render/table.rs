@@ -3,7 +3,7 @@
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Row, Table, presets::NOTHING};
 
 use super::Look;
-use crate::clean;
+use crate::sanitize;
 
 /// How a column is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String
     table.load_style(NOTHING).set_truncation_indicator("…");
     table.set_header(columns.iter().map(|(title, _)| *title));
     for row in rows {
-        let mut row = Row::from(row.iter().map(|cell| clean::line(cell)).collect::<Vec<_>>());
+        let mut row = Row::from(row.iter().map(|cell| sanitize::line(cell)).collect::<Vec<_>>());
         row.max_height(1);
         table.add_row(row);
     }
@@ -44,5 +44,5 @@ pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String
 /// Names and values, a line each, behind two blanks.
 pub(super) fn pairs(rows: &[(&str, String)]) -> String {
     let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
-    rows.iter().map(|(name, value)| format!("  {name:width$}  {}\n", clean::line(value))).collect()
+    rows.iter().map(|(name, value)| format!("  {name:width$}  {}\n", sanitize::line(value))).collect()
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
-use autoradio_process::{connection_limits::Fair, lasting::Lasting, open_files::Places};
+use autoradio_process::{connection_limits::Fair, open_files::Places, supervisor::Lasting};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{HlsListeners, HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};

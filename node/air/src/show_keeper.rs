@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_policy::logs::Logs;
+use autoradio_policy::log_holders::Logs;
 use autoradio_watched::News;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;

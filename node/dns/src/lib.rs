@@ -1,13 +1,13 @@
 //! Authoritative DNS for the cluster's domain, over UDP and TCP. The answers are `autoradio_policy::dns`'s.
 
+mod answer_cache;
 mod context;
 mod datagram;
 mod handler;
-mod limit;
 pub mod lookup;
 mod metrics;
-mod prepared;
 mod query;
+mod rate_limit;
 mod responder;
 mod server;
 mod sockets;
@@ -20,8 +20,8 @@ mod zone;
 mod tests;
 
 pub use context::Context;
-pub use limit::DEFAULT_RATE_PER_S;
 pub use metrics::Metrics;
+pub use rate_limit::DEFAULT_RATE_PER_S;
 pub use state::DnsState;
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -30,12 +30,12 @@ use autoradio_policy::{
     ClusterView,
     health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
 };
-use autoradio_process::{backoff::Backoff, lasting::Lasting, port_owner};
+use autoradio_process::{backoff::Backoff, port_owner, supervisor::Lasting};
 use autoradio_watched::News;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use self::{limit::RateLimit, server::Server};
+use self::{rate_limit::RateLimit, server::Server};
 
 /// Before an address that cannot be listened on is tried again: the first wait, and the longest.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));

@@ -2,14 +2,14 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use autoradio_policy::dice::Dice;
+use autoradio_policy::seeded_hash::Dice;
 use tokio::sync::watch;
 
 use crate::{
+    answer_cache::Prepared,
     handler::{self, Room, Zone},
-    limit::Verdict,
-    prepared::Prepared,
     query::{HEADER_BYTES, Query, Template},
+    rate_limit::Verdict,
     server::Server,
     zone::seed,
 };

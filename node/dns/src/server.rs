@@ -14,9 +14,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Metrics,
+    answer_cache::Prepared,
     handler::Zone,
-    limit::RateLimit,
-    prepared::Prepared,
+    rate_limit::RateLimit,
     sockets::{Sockets, bind_tcp, bind_udp},
     tcp, udp,
 };

@@ -21,7 +21,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     handler::{Reply, Zone},
-    limit::RateLimit,
+    rate_limit::RateLimit,
     server::Server,
     sockets,
 };

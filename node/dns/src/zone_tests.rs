@@ -19,8 +19,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::*;
 use crate::{
     Metrics,
+    answer_cache::Prepared,
     handler::{self, Room},
-    prepared::Prepared,
     query::Query,
     responder::Responder,
     server::Server,

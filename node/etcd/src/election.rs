@@ -17,9 +17,9 @@ use super::{
     kv::check_size,
     limits::{LEADERS_QUEUED, NAMING_MAX_BYTES},
     observe::Observer,
-    queue::{Contender, Queues},
     reauthorise::While,
     require_leader, responses,
+    wait_queue::{Contender, Queues},
 };
 
 pub(super) struct ElectionService {

@@ -28,7 +28,6 @@ mod maintenance;
 mod message_bytes;
 pub mod metrics;
 mod observe;
-mod queue;
 mod reauthorise;
 mod require_leader;
 mod response_budget;
@@ -36,6 +35,7 @@ mod responses;
 mod snapshot;
 mod subscribers;
 pub mod v2;
+mod wait_queue;
 mod watch;
 mod watch_buffers;
 mod watch_hub;
@@ -85,7 +85,7 @@ pub fn add_services(routes: Routes, context: &Context) -> Routes {
     let cluster = ClusterServer::new(cluster).max_decoding_message_size(most);
     let maintenance =
         maintenance::MaintenanceService { context: context.clone(), snapshots: snapshot::Snapshots::default(), long };
-    let queues = queue::Queues::new(context.clone());
+    let queues = wait_queue::Queues::new(context.clone());
     let lock = LockServer::new(lock::LockService { queues: queues.clone() }).max_decoding_message_size(naming);
     let election = ElectionServer::new(election::ElectionService { queues }).max_decoding_message_size(most);
     routes

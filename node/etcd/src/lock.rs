@@ -10,7 +10,7 @@ use super::{
     error::EtcdError,
     header,
     kv::check_size,
-    queue::{Contender, Queues},
+    wait_queue::{Contender, Queues},
 };
 
 pub(super) struct LockService {

@@ -12,9 +12,9 @@ use super::{
     error::{from_raft, from_refusal},
     header,
     limits::HISTORY_WINDOW,
-    queue::{Queues, prefix, prefix_end},
     responses,
     subscribers::Subscriber,
+    wait_queue::{Queues, prefix, prefix_end},
 };
 
 /// One observer of an election.

@@ -13,7 +13,7 @@ mod progress;
 mod read;
 
 #[cfg(test)]
-mod laws;
+mod property_tests;
 #[cfg(test)]
 mod tests;
 

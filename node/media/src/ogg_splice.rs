@@ -5,7 +5,7 @@
 //! is how players learn of a title. A source's last page does not end its stream, which may be continued; an empty page does,
 //! once such a chain follows. VLC shows no title without that page, and is silent after it unless time begins at 0 again.
 
-mod lane;
+mod logical_stream;
 #[cfg(test)]
 mod tests;
 
@@ -21,7 +21,7 @@ use crate::{
     text::on_one_line,
 };
 
-use lane::Lane;
+use logical_stream::Lane;
 
 /// Serials that a new chain avoids: those of the chains that a listener's player may still know.
 const USED_SERIALS_MAX: usize = 64;

@@ -6,9 +6,9 @@ use autoradio_machine::{Filter, LbPolicy, Member, MountName, NodeId, Policy};
 
 use crate::{
     ClusterView, Load,
-    dice::Dice,
     fitness::{Unfit, bandwidth_percent, clients_percent, fitness, usable},
     host::node_host,
+    seeded_hash::Dice,
     target::percent_encode,
 };
 

@@ -6,9 +6,9 @@ use autoradio_machine::Member;
 
 use crate::{
     ClusterView,
-    dice::Dice,
     fitness::{is_prompt, usable},
     host::node_host,
+    seeded_hash::Dice,
     settings::ClusterSettings,
 };
 

@@ -6,9 +6,9 @@ use autoradio_machine::{Catalog, Fallback, Mount, MountName, NodeId};
 
 use crate::{
     ClusterView,
-    dice::{hash, mix},
     fitness::{fitness, is_alive},
-    turn,
+    seeded_hash::{hash, mix},
+    task_assignment,
 };
 
 /// How long a mount is without a source before its fallback is heard, unless it is set.
@@ -31,7 +31,7 @@ pub fn after(mount: &Mount) -> Duration {
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
     let seed = hash(mount.as_str());
     let rank = |node: NodeId| (fitness(view, node).is_err(), Reverse(mix(seed ^ mix(node))), node);
-    turn::turn(view, |node| is_alive(view, node), rank)
+    task_assignment::turn(view, |node| is_alive(view, node), rank)
 }
 
 /// Whether a living node takes in frames of this epoch, or of a newer one. A holder that is not heard here may be heard by others, of

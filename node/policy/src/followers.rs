@@ -9,8 +9,8 @@ use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
-    dice::{hash, mix},
     fitness::{fitness, is_alive},
+    seeded_hash::{hash, mix},
 };
 
 /// At least so many nodes besides the origin hold a live mount's log.

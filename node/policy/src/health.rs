@@ -11,7 +11,7 @@ use crate::{
     followers::FOLLOWERS,
     host::node_host,
     label::{node_label, node_labels},
-    logs::{Held, Logs},
+    log_holders::{Held, Logs},
     membership::{Survival, survives},
     reach, transcode,
 };

@@ -16,7 +16,7 @@ use quick_xml::{
     events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
 };
 
-use crate::{balance::url_path, dice::hash, head::bounded_text, route::STREAM_PREFIX};
+use crate::{balance::url_path, head::bounded_text, route::STREAM_PREFIX, seeded_hash::hash};
 
 mod layout;
 mod listing;

@@ -1,14 +1,12 @@
 //! Pure decisions: balance, DNS answers, request heads, generated configuration, membership.
 
 pub mod alias;
-pub mod answer;
 pub mod balance;
 pub mod charset;
 pub mod chunked;
 pub mod clocks;
 pub mod cluster_log;
 pub mod compaction;
-pub mod dice;
 pub mod dns;
 pub mod doctor;
 pub mod event;
@@ -16,6 +14,8 @@ pub mod event;
 mod example;
 pub mod fallback;
 pub mod fitness;
+#[cfg(feature = "sample")]
+pub mod fixture;
 pub mod followers;
 pub mod forwarded;
 pub mod framing;
@@ -29,26 +29,26 @@ pub mod label;
 pub mod lag;
 pub mod leases;
 pub mod load_change;
-pub mod logs;
+pub mod log_holders;
 pub mod membership;
 pub mod own_address;
 pub mod panel;
 pub mod proxy_protocol;
 pub mod reach;
 pub mod redirect;
+pub mod redirected_listeners;
 pub mod relay;
+pub mod response_heads;
 pub mod route;
-#[cfg(feature = "sample")]
-pub mod sample;
-pub mod sender;
-pub mod sent_away;
+pub mod seeded_hash;
+pub mod sender_messages;
 pub mod settings;
 pub mod status_json;
 pub mod status_line;
 pub mod takeover;
 mod target;
+mod task_assignment;
 pub mod transcode;
-mod turn;
 mod view;
 pub use target::MAX_QUERY_PARAMETERS;
 pub use view::{ClusterView, Heard, Load, MountLoad};

@@ -8,8 +8,8 @@ use autoradio_machine::{Mount, MountName, Origin};
 
 use crate::{
     ClusterView,
-    answer::bitrate_kbit_per_s,
-    logs::Logs,
+    log_holders::Logs,
+    response_heads::bitrate_kbit_per_s,
     status_json::{MountStatus, mount_status},
 };
 

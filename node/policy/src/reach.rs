@@ -13,10 +13,10 @@ use crate::{
     fitness::{HEARD_LIMIT_MS, is_alive},
 };
 
-mod closed;
+mod blocked_ports;
 
-pub use closed::{Closed, closed};
-pub(crate) use closed::{is_up, sentence};
+pub use blocked_ports::{Closed, closed};
+pub(crate) use blocked_ports::{is_up, sentence};
 
 /// Reports come once a second. Who answers this node's, and whose own have been missing for so long, does not reach it: one
 /// may come late on a busy machine, two in a row do not, while answers come in time. Elections take no longer.

@@ -5,9 +5,9 @@ use autoradio_machine::{Member, MountName, NodeId, Policy};
 use crate::{
     ClusterView, Load,
     balance::{score, url_at},
-    dice::Dice,
     fitness::{Unfit, bandwidth_percent, clients_percent, fitness},
     icecast_xml::with_inlets,
+    seeded_hash::Dice,
     target::percent_encode,
 };
 

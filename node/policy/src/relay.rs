@@ -11,9 +11,9 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
-    dice::{hash, mix},
     fitness::{fitness, is_alive},
-    turn,
+    seeded_hash::{hash, mix},
+    task_assignment,
 };
 
 pub use address::{check_place, check_relay};
@@ -31,7 +31,7 @@ pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Opti
     let seed = hash(mount.as_str());
     let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|heard| heard.load.mounts.contains_key(mount));
     let rank = |node: NodeId| (fitness(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
-    turn::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
+    task_assignment::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
 }
 
 /// Whether somebody listens to the mount at another node that lives.

@@ -12,7 +12,7 @@ use crate::{
     fitness::{fitness, is_alive},
     health::{HealthWord, health},
     label::node_label,
-    logs::Logs,
+    log_holders::Logs,
     reach::{Closed, closed},
 };
 

@@ -12,7 +12,7 @@ use std::{
 use autoradio_machine::SenderTurn;
 use autoradio_policy::{
     relay::{AnswerHead, ForeignAnswer, parse_answer},
-    sender::{Address, Report, Request, login_check},
+    sender_messages::{Address, Report, Request, login_check},
 };
 use bytes::BytesMut;
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -25,8 +25,8 @@ use tokio::{
 
 use crate::{
     Options, SendError,
-    feed::Station,
     link::{Connection, Link},
+    paced_input::Station,
 };
 
 /// Between the beginnings of two connections: a dead machine holds nobody up.

@@ -7,10 +7,10 @@ use autoradio_media::{
     icy::{IcyExtractor, Part},
 };
 use autoradio_policy::{
-    answer::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
     framing::Framing,
     head::{HeadResult, RequestHead, parse_head},
     relay::title_of,
+    response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
     route::{NewTitle, Route, route},
     takeover::SOURCE_STALLED_MS,
 };
@@ -27,8 +27,8 @@ use tokio::{
 
 use crate::{
     Options, SendError,
-    feed::{Event, Feed, Station, tell},
     input::READ_BYTES,
+    paced_input::{Event, Feed, Station, tell},
 };
 
 /// One encoder and its titles; more wait in the kernel.

@@ -6,9 +6,8 @@ use bytes::BytesMut;
 use tokio::{fs::File, io::AsyncReadExt, net::TcpListener, sync::mpsc};
 
 use crate::{
-    Options, SendError,
-    feed::{Event, Feed, Station},
-    inlet,
+    Options, SendError, inlet,
+    paced_input::{Event, Feed, Station},
 };
 
 /// Read at once at most: a second of the slowest streams is waited for after it.

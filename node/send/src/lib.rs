@@ -3,12 +3,12 @@
 
 mod dial;
 mod error;
-mod feed;
 mod inlet;
 mod input;
 mod link;
 mod nodes;
 mod options;
+mod paced_input;
 mod sending;
 mod status;
 mod streams;

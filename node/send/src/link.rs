@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use autoradio_media::{Backlog, Numbered, Piece};
-use autoradio_policy::sender::{Address, REPORT_BYTES_MAX, REPORT_EVERY_MS, Report};
+use autoradio_policy::sender_messages::{Address, REPORT_BYTES_MAX, REPORT_EVERY_MS, Report};
 use bytes::BytesMut;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},

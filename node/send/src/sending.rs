@@ -2,7 +2,7 @@
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
-use autoradio_policy::sender::{Address, Report};
+use autoradio_policy::sender_messages::{Address, Report};
 use autoradio_process::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use tokio::{
@@ -14,10 +14,10 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     Options, SendError, State, Status,
     dial::{Dialer, Failure},
-    feed::Event,
     input::Kind,
     link::Link,
     nodes::{Nodes, look_up},
+    paced_input::Event,
     streams::Streams,
 };
 

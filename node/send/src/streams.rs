@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::{
     Status,
-    feed::{Event, Station},
+    paced_input::{Event, Station},
 };
 
 /// Of more, the oldest is given up.

@@ -1,11 +1,11 @@
 //! radioctl's service: on the admin socket and on the client port.
 
-mod absent;
 mod cluster_settings;
 mod djs;
 mod error;
 mod files;
 mod mounts;
+mod no_node;
 mod ops;
 mod panel;
 mod people;
@@ -15,9 +15,9 @@ mod service;
 mod settings;
 mod trust;
 
-pub(crate) use absent::ready;
-pub use absent::{Absent, Presence};
 pub(crate) use error::from_raft;
+pub(crate) use no_node::ready;
+pub use no_node::{Absent, Presence};
 pub(crate) use panel::panels;
 
 use autoradio_proto::admin::{admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer};

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    absent::{Presence, ready},
     error::{from_raft, from_refusal},
+    no_node::{Presence, ready},
     roles::{self, Role},
 };
 use crate::context::Context;

@@ -9,7 +9,7 @@ use autoradio_policy::{
     fitness::is_alive,
     health::health,
     label::node_label,
-    logs::{Held, Logs},
+    log_holders::{Held, Logs},
     reach::{Closed, closed},
     status_json::unreached_by,
 };

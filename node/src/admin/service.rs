@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_policy::{ClusterView, alias, fallback, hls, logs::Logs, relay, transcode};
+use autoradio_policy::{ClusterView, alias, fallback, hls, log_holders::Logs, relay, transcode};
 use autoradio_proto::admin::{
     CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
     DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
@@ -15,10 +15,11 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    absent::{Presence, ready},
     cluster_settings, djs,
     error::{from_raft, from_refusal},
-    files, mounts, replies, roles, settings,
+    files, mounts,
+    no_node::{Presence, ready},
+    replies, roles, settings,
 };
 use crate::context::Context;
 

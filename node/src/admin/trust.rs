@@ -16,8 +16,8 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    absent::{Presence, ready},
     error::from_raft,
+    no_node::{Presence, ready},
 };
 use crate::context::Context;
 

@@ -68,5 +68,5 @@ pub(super) fn own(
 }
 
 #[cfg(test)]
-#[path = "listed_tests.rs"]
+#[path = "initial_cluster_tests.rs"]
 mod tests;

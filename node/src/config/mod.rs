@@ -4,8 +4,10 @@ pub mod args;
 mod capacity;
 mod client_tls;
 mod environment;
-mod facts;
 mod files;
+#[cfg(test)]
+pub(crate) mod fixture;
+mod host_facts;
 mod host_name;
 mod https;
 mod initial_cluster;
@@ -13,16 +15,14 @@ mod layers;
 mod reporting;
 mod resolve;
 mod retention;
-#[cfg(test)]
-pub(crate) mod sample;
 pub mod toml_file;
 mod urls;
 
 pub use autoradio_air::ProgramMode;
 pub use client_tls::ClientTls;
 pub use environment::with_environment;
-pub use facts::Facts;
 pub use files::EnvironmentFiles;
+pub use host_facts::Facts;
 pub use https::Https;
 pub use layers::{Layers, read_again};
 pub use reporting::{Addresses, Reporting, Statsd};

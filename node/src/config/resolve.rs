@@ -10,7 +10,7 @@ use super::{
     ClusterState, Config, Detected, ProgramMode,
     args::{Options, StateArg},
     client_tls,
-    facts::Facts,
+    host_facts::Facts,
     urls::{Scheme, listen_urls, urls},
 };
 use autoradio_machine::{Setting, Settings};

@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_node_is_called_by_all_its_names_and_addresses() {
-        let mut config = crate::config::sample::config();
+        let mut config = crate::config::fixture::config();
         config.peer_urls = vec!["https://host2.example:2380".into()];
         config.client_urls = vec!["https://[fd00::2]:2379".into()];
         config.client_tls.listen = vec!["0.0.0.0:2379".parse().unwrap(), "192.0.2.2:2379".parse().unwrap()];

@@ -8,7 +8,7 @@ use autoradio_cluster::{
     raft, server, view,
 };
 use autoradio_policy::{ClusterView, cluster_log::Chronicle};
-use autoradio_process::{connection_limits::ConnectionLimits, lasting::Lasting};
+use autoradio_process::{connection_limits::ConnectionLimits, supervisor::Lasting};
 use autoradio_store::RaftStatus;
 use autoradio_watched::News;
 use tokio::{
@@ -16,7 +16,7 @@ use tokio::{
     sync::watch::{self, error::RecvError},
 };
 
-use super::{copied_folder_mark, parts};
+use super::{copied_folder_mark, startup};
 use crate::context::Context;
 
 /// Spawns what the core runs.
@@ -30,7 +30,7 @@ pub(super) struct CoreTasks<'a> {
 
 impl CoreTasks<'_> {
     pub(super) fn serve(&self, listeners: Vec<TcpListener>) {
-        let fabric = parts::fabric_service(self.context);
+        let fabric = startup::fabric_service(self.context);
         let door = ConnectionLimits::new(self.context.config.places.peers);
         for listener in listeners {
             let (context, loads) = (Arc::new(self.context.clone()), self.loads.clone());
@@ -91,7 +91,7 @@ impl CoreTasks<'_> {
         let gathering = (context.clone(), self.loads.clone(), own);
         self.lasting.keep("this node's load", gathering, |(context, loads, own), stop| {
             let context: &Context = context;
-            let (raft, leaving, gather) = (context.raft.clone(), context.stop.clone(), move || parts::load(context));
+            let (raft, leaving, gather) = (context.raft.clone(), context.stop.clone(), move || startup::load(context));
             Box::pin(membership::refresh_own_load(gather, raft, loads.clone(), own.clone(), leaving, stop))
         });
         self.lasting.keep("reports to the others", reporting, |(peers, raft, loads, own, process, lasting), stop| {

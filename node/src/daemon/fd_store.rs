@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_air::handover::{Role, Saved, decode, encode};
-use autoradio_process::{inherited, parcel::Parcel};
+use autoradio_process::{fd_bundle::Parcel, inherited};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{

@@ -15,7 +15,6 @@ mod http;
 pub(crate) mod identity;
 mod members_and_backups;
 mod node;
-mod parts;
 mod ports;
 mod process_metrics;
 mod ready;
@@ -25,6 +24,7 @@ mod request_filter;
 pub(crate) mod restart_turn;
 mod setup;
 pub(crate) mod socket;
+mod startup;
 mod wrong_cluster;
 
 pub use error::StartError;

@@ -15,7 +15,7 @@ use autoradio_policy::{
     reach::successor,
     settings::{founding, undecided},
 };
-use autoradio_process::{backoff::Backoff, lasting::Lasting};
+use autoradio_process::{backoff::Backoff, supervisor::Lasting};
 use autoradio_store::{Consensus, Options, Role};
 use autoradio_watched::News;
 use tokio::{
@@ -26,7 +26,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, identity, parts, ports, ready, recover,
+    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, identity, ports, ready, recover, startup,
     wrong_cluster,
 };
 use crate::{config::Config, context::Context};
@@ -114,7 +114,7 @@ impl Node {
         let started = async {
             client_port::start(&node.context, client_listeners);
             fd_store::catch_up(&node.context, &saved).await;
-            parts::start(&node.context, front_listeners, saved).await
+            startup::start(&node.context, front_listeners, saved).await
         };
         if let Err(error) = started.await {
             node.stop().await;

@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn a_new_node_is_put_in_its_place_from_wherever_it_was_broken_off() {
         let folder = tempfile::tempdir().unwrap();
-        let config = Config { data_dir: folder.path().into(), ..crate::config::sample::config() };
+        let config = Config { data_dir: folder.path().into(), ..crate::config::fixture::config() };
         let (first, kept) = make(&config, state("a")).unwrap();
         assert_eq!((lives(&config), kept), (Some(first.identity.clone()), None));
         // Broken off before it was whole: all is as before.

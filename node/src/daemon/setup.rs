@@ -13,7 +13,7 @@ use autoradio_cluster::{
 };
 use autoradio_machine::{Machine, Setting, Settings, hex_id};
 use autoradio_policy::settings::differences;
-use autoradio_process::lasting::Lasting;
+use autoradio_process::supervisor::Lasting;
 use autoradio_proto::admin::{
     CatchUp, InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest,
     setup_server::{Setup, SetupServer},

@@ -18,7 +18,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-use super::sound::Sound;
+use super::audio_loop::Sound;
 
 /// How long connecting, an answer, or a write may take.
 const IO_LIMIT: Duration = Duration::from_secs(2);

@@ -1,9 +1,9 @@
 //! What `autoradio-node demo` plays and measures.
 
+pub mod audio_loop;
 pub mod encoder;
 pub mod listener;
 mod show;
-pub mod sound;
 mod stage;
 mod table;
 pub mod tally;

@@ -17,9 +17,9 @@ use tokio::{
 
 use super::{
     DemoError,
+    audio_loop::{Form, Sound},
     encoder::{Encoder, Progress},
     listener::{Ears, listen},
-    sound::{Form, Sound},
     stage::{NODES, Seat, check_ports, front},
     table::{Kill, Table},
     tally::Tally,

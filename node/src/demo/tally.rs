@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 
-use super::sound::{Form, MP3_FRAME, Sound, body, page_length};
+use super::audio_loop::{Form, MP3_FRAME, Sound, body, page_length};
 
 /// The most that is kept of what cannot be cut yet; a page has at most 65,307 bytes.
 const MAX_PENDING: usize = 256 * 1024;

@@ -14,9 +14,9 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    audio_loop::{Form, Sound},
     encoder::{Encoder, Progress},
     listener::{Ears, listen},
-    sound::{Form, Sound},
     tally::Tally,
 };
 

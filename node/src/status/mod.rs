@@ -2,12 +2,12 @@
 
 pub mod exposition;
 pub mod load;
+mod page_cache;
 mod router;
 mod scrape;
-mod shared;
 pub(crate) mod statsd;
 mod web;
 
+use page_cache::Shared;
 pub use router::router;
 pub(crate) use scrape::{ByLabel, register};
-use shared::Shared;

@@ -8,7 +8,7 @@ use autoradio_cluster::raft::RaftHandle;
 use autoradio_policy::{
     ClusterView, fitness,
     health::{DNS_SERVING, health},
-    logs::Logs,
+    log_holders::Logs,
 };
 use autoradio_store::Role;
 use prometheus_client::{

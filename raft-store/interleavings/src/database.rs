@@ -11,7 +11,7 @@ use crate::{
     StoreError,
     disk::{Tree, Visit},
     memtable::Carried,
-    platter::{self, Platter},
+    simulated_disk::{self, Platter},
     threads::turn,
 };
 
@@ -33,7 +33,7 @@ impl Sync {
 
 impl Database {
     pub(crate) fn open(_: &Path, _new: bool) -> Result<(Self, Sync), StoreError> {
-        Ok((Self(platter::find()), Sync(platter::find())))
+        Ok((Self(simulated_disk::find()), Sync(simulated_disk::find())))
     }
 
     pub(crate) fn journal(&self) -> io::Result<(u64, u64)> {

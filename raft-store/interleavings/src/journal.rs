@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::{
-    platter::{self, Platter},
+    simulated_disk::{self, Platter},
     threads::turn,
 };
 
@@ -33,7 +33,7 @@ pub(crate) struct Journal {
 impl Journal {
     /// Of a folder that is new.
     pub(crate) fn open(_: &Path, _id: u64, _carried: u64) -> io::Result<(Self, Found)> {
-        let journal = Self { platter: platter::find(), turn: 0, frames: 0 };
+        let journal = Self { platter: simulated_disk::find(), turn: 0, frames: 0 };
         Ok((journal, Found { frames: Vec::new(), last: 0, other: 0 }))
     }
 

@@ -30,8 +30,8 @@ mod panics;
 mod proposals;
 // Its tests are looked for elsewhere.
 #[rustfmt::skip]
-#[path = "../../src/sled_disk.rs"]
-mod sled_disk;
+#[path = "../../src/journal_over_sled.rs"]
+mod journal_over_sled;
 #[path = "../../src/critical_tasks.rs"]
 mod critical_tasks;
 #[path = "../../src/unsynced_appends.rs"]
@@ -39,11 +39,11 @@ mod unsynced_appends;
 #[path = "../../watched/src/lib.rs"]
 mod watched;
 
-mod before;
 mod database;
 mod journal;
-mod platter;
+mod planted_deadlock;
 pub mod scenarios;
+mod simulated_disk;
 pub mod sync;
 pub mod task;
 mod threads;

@@ -18,12 +18,12 @@ use crate::{
     ConsensusError,
     applied::Applied,
     barrier::Barrier,
-    before,
     critical_tasks::CriticalTasks,
     disk::{Disk, Tree},
-    platter,
+    journal_over_sled::SledDisk,
+    planted_deadlock,
     proposals::{Place, Proposals},
-    sled_disk::SledDisk,
+    simulated_disk,
     threads::{mpsc, thread, turn},
     time::NEVER,
     types::Outcome,
@@ -105,7 +105,7 @@ pub fn a_leader_whose_disk_fails_hears_of_it() {
 /// # Panics
 /// In some orders: that is what is to be shown.
 pub fn a_leader_waits_for_its_disk_as_before() {
-    let unsynced = before::UnsyncedAppends::default();
+    let unsynced = planted_deadlock::UnsyncedAppends::default();
     unsynced.begin(1);
     let disk = {
         let unsynced = unsynced.clone();
@@ -126,7 +126,7 @@ pub fn the_log_is_written_carried_and_read() {
     /// Enough for the carrier to come to its end, where it is its turn.
     const TURNS: u32 = 12;
     let vote = |number: u8| (VOTE.to_vec(), Some(vec![number]));
-    let platter = platter::put_in();
+    let platter = simulated_disk::put_in();
     let (disk, flusher) = SledDisk::open(Path::new("log"), true).expect("it is new");
     let (disk, synced) = (Arc::new(disk), Reached::default());
     let reader = {

@@ -11,6 +11,7 @@ mod codec;
 mod command;
 mod dj;
 mod fallback;
+mod feature_level;
 mod file;
 mod history;
 mod hook;
@@ -18,7 +19,6 @@ mod ids;
 mod job;
 mod kv;
 mod lb_policy;
-mod level;
 mod machine;
 mod member;
 mod mount;
@@ -56,6 +56,7 @@ pub use command::{
 };
 pub use dj::{Dj, Takeover};
 pub use fallback::Fallback;
+pub use feature_level::Level;
 pub use file::{
     ContentId, FILE_BYTES_MAX, FILE_PIECE_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_piece,
 };
@@ -67,7 +68,6 @@ pub use job::{
 };
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
-pub use level::Level;
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
 pub use mount::{MOUNTS_PREFIX, Mount, MountName};

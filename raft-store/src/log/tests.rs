@@ -5,7 +5,7 @@ use openraft::{CommittedLeaderId, storage::RaftLogStorageExt};
 use super::*;
 use crate::{
     disk::{Cell, Done, Visit},
-    sled_disk::SledDisk,
+    journal_over_sled::SledDisk,
     types::Payload,
     watermark::Seen,
 };

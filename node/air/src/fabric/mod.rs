@@ -1,9 +1,9 @@
 //! Mount logs copied from node to node, resumed by position.
 
-mod follow;
+mod epoch_tail;
+mod replicate;
 mod serve;
-mod tail;
 mod wire;
 
-pub(crate) use follow::start;
+pub(crate) use replicate::start;
 pub use serve::Fabric;

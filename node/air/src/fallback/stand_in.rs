@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
 use autoradio_media::Format;
 use autoradio_policy::{
-    answer::Refuse,
     fallback::{DEAD_AIR, has_source},
+    response_heads::Refuse,
 };
 use autoradio_process::backoff::jittered;
 use autoradio_watched::News;

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use autoradio_cluster::{password, peer::Peers};
 use autoradio_machine::{Mount, MountName};
-use autoradio_policy::answer::Refuse;
+use autoradio_policy::response_heads::Refuse;
 use subtle::ConstantTimeEq;
 use tokio::sync::mpsc;
 

@@ -10,12 +10,12 @@ use std::{
 use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_policy::{
     ClusterView, alias,
-    answer::{Refuse, options, poke, refusal},
     forwarded::{Client, is_trusted},
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_in},
     proxy_protocol::{Preamble, preamble},
+    redirected_listeners::SentAway,
+    response_heads::{Refuse, options, poke, refusal},
     route::Route,
-    sent_away::SentAway,
 };
 use autoradio_process::connection_limits::{Fair, Guest, Seldom};
 use bytes::{Buf, BytesMut};
@@ -24,9 +24,9 @@ use tokio::{io::AsyncReadExt, time::timeout};
 use super::{
     FrontError,
     auth::{Auth, Sender},
-    date, hls, icecast_login, listener, metadata, numbered, pages,
+    date, hls, icecast_login, listener, metadata, numbered_stream, pages,
     redirect::{self, Redirects},
-    short, source,
+    short_responses, source,
     transport::Transport,
 };
 use crate::{context::Context, origin::Claims, report::Visit};
@@ -197,8 +197,8 @@ impl Request {
     /// The same with a body that others are sent too.
     pub(super) async fn answer_with_body(mut self, head: &[u8], body: &[u8]) -> Result<(), FrontError> {
         self.visit.answered_with(head, body.len());
-        let may_send_more = !short::is_whole(&self.head) || !self.rest.is_empty();
-        short::write_last(&mut self.stream, head, body, may_send_more).await
+        let may_send_more = !short_responses::is_whole(&self.head) || !self.rest.is_empty();
+        short_responses::write_last(&mut self.stream, head, body, may_send_more).await
     }
 
     /// Refuses.
@@ -210,7 +210,7 @@ impl Request {
 
 /// Writes a whole short answer to who may still be sending, and ends the connection.
 pub(super) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
-    short::write_last(stream, bytes, &[], true).await
+    short_responses::write_last(stream, bytes, &[], true).await
 }
 
 /// What has become of a connection once its heads are read.
@@ -256,21 +256,24 @@ async fn read_requests(
     mut guest: Arc<Guest>,
 ) -> Result<Opened, FrontError> {
     let (ctx, mut read, mut idle) = (front.context(), BytesMut::new(), None);
-    for number in 1..=short::REQUESTS_MAX {
+    for number in 1..=short_responses::REQUESTS_MAX {
         if number == 2 && !read.is_empty() {
             leave_the_port().await;
         }
         read.reserve(HEAD_BYTES);
         if number > 1
             && read.is_empty()
-            && !idle.get_or_insert_with(|| short::Idle::new(ctx)).another_comes(&mut stream, &mut read).await?
+            && !idle
+                .get_or_insert_with(|| short_responses::Idle::new(ctx))
+                .another_comes(&mut stream, &mut read)
+                .await?
         {
             break;
         }
         // Within TLS it is the client who speaks, not the proxy.
         let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
         let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
-        let head = short::within(HEAD_LIMIT, "sending the head", head).await??;
+        let head = short_responses::within(HEAD_LIMIT, "sending the head", head).await??;
         // Idle ones end here without a word, as do port scanners.
         let (mut head, body_offset) = match head {
             Head::Whole { head, body_offset } => (head, body_offset),
@@ -289,16 +292,16 @@ async fn read_requests(
         if let Route::Hls(mount, resource) = route {
             return Box::pin(hls::serve(&front, request, mount, resource)).await.map(|()| Opened::EndedHls);
         }
-        let Some(answer) = short::answer(&front, &request, &route).await? else {
+        let Some(answer) = short_responses::answer(&front, &request, &route).await? else {
             return Ok(Opened::Taken(dispatch(front.clone(), request, route, read)));
         };
-        if number == short::REQUESTS_MAX || !short::is_kept(ctx, &request) {
+        if number == short_responses::REQUESTS_MAX || !short_responses::is_kept(ctx, &request) {
             request.answer(&answer).await?;
             break;
         }
         // From now on it counts as silent, not from its first request.
         drop(request.guest.work());
-        short::write_kept(&mut request, answer).await?;
+        short_responses::write_kept(&mut request, answer).await?;
         (stream, guest, read) = (request.stream, request.guest, request.rest);
     }
     Ok(Opened::Ended)
@@ -386,7 +389,7 @@ fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesM
         Route::Listen { mount, head_only, passthrough } => {
             Box::pin(listener::serve(front, request, mount, head_only, passthrough))
         }
-        Route::Numbered(mount) => Box::pin(numbered::serve(front, request, mount)),
+        Route::Numbered(mount) => Box::pin(numbered_stream::serve(front, request, mount)),
         Route::Metadata { mount, title, password } => {
             Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
         }

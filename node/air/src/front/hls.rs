@@ -8,9 +8,9 @@ use autoradio_media::{
     hls::{SEGMENT_S, Segment, extension, playlist},
 };
 use autoradio_policy::{
-    answer::{Refuse, head_of_file},
     head::first_chars,
     hls::{Resource, household, sound_of, variant_uri},
+    response_heads::{Refuse, head_of_file},
 };
 use autoradio_proto::peer::Fetch;
 use bytes::Bytes;
@@ -18,10 +18,10 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     FrontError,
-    admission::{check_mount, refusal_for},
     connection::{Front, Request},
     date,
     listener::hold::{hold_of, is_heard},
+    listener_admission::{check_mount, refusal_for},
 };
 use crate::{
     context::Context,

@@ -9,9 +9,9 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_policy::{
-    answer::Refuse,
     head::{RequestHead, basic_authorization},
     icecast_xml::{Login, Verdict},
+    response_heads::Refuse,
     takeover::{HolderAnswer, SOURCE_STALLED_MS},
 };
 use tokio::{

@@ -7,17 +7,18 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Mount, MountName};
 use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
-use autoradio_policy::answer::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
 use autoradio_policy::head::RequestHead;
+use autoradio_policy::response_heads::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
 use autoradio_process::connection_limits::{Guest, Share};
 use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{
     FrontError,
-    admission::{Admission, admission},
     connection::{Front, Request, Served},
-    date, liveness,
+    date,
+    listener_admission::{Admission, admission},
+    liveness,
     player::Player,
     transport::Transport,
 };

@@ -6,8 +6,8 @@ use autoradio_cluster::peer::Lane;
 use autoradio_machine::MountName;
 use autoradio_media::Container;
 use autoradio_policy::{
-    answer::{METADATA_TAKEN, Refuse, document, metadata},
     panel,
+    response_heads::{METADATA_TAKEN, Refuse, document, metadata},
     route::NewTitle,
 };
 use autoradio_process::backoff::Backoff;

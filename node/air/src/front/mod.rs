@@ -4,9 +4,8 @@
 //! goes to hyper with the bytes put back.
 
 mod accept;
-mod admission;
+mod accept_batching;
 mod auth;
-mod batch;
 mod carry_over;
 mod connection;
 mod error;
@@ -14,9 +13,10 @@ mod hls;
 mod http2;
 mod icecast_login;
 mod listener;
+mod listener_admission;
 mod liveness;
 mod metadata;
-mod numbered;
+mod numbered_stream;
 mod pages;
 mod password_rehash;
 mod player;
@@ -24,7 +24,7 @@ mod playlist;
 mod port;
 mod redirect;
 mod sender;
-mod short;
+mod short_responses;
 mod socket;
 mod source;
 mod tls;

@@ -23,7 +23,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{FrontError, connection::Front, date, short, transport::Transport};
+use super::{FrontError, connection::Front, date, short_responses, transport::Transport};
 use crate::report::Visit;
 
 /// How long a page may take, its reader included.
@@ -114,7 +114,7 @@ async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
     add_hsts(front, client, &mut head.headers);
     head.headers.insert(hyper::header::CONTENT_LENGTH, body.len().into());
     let mut answer = Vec::with_capacity(512);
-    write!(answer, "HTTP/1.1 {}\r\n{}Date: {}\r\n", head.status, short::CLOSE, date::now())?;
+    write!(answer, "HTTP/1.1 {}\r\n{}Date: {}\r\n", head.status, short_responses::CLOSE, date::now())?;
     for (name, value) in &head.headers {
         for piece in [name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"] {
             answer.extend_from_slice(piece);

@@ -6,9 +6,9 @@ use autoradio_machine::{Member, MountName};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_policy::{
     ClusterView,
-    answer::{Refuse, document, refusal},
     balance::{best_nodes, listen_url, url_path},
     forwarded::Client,
+    response_heads::{Refuse, document, refusal},
     route::{PlaylistKind, STREAM_PREFIX},
 };
 

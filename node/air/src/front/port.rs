@@ -14,7 +14,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{batch::Batch, socket::unless_blocked};
+use super::{accept_batching::Batch, socket::unless_blocked};
 
 /// A connection that is silent is probed after this and each further `KEEP_ALIVE_EVERY`; a machine that died without a
 /// word is noticed this way while nothing is written.

@@ -4,14 +4,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use autoradio_machine::MountName;
 use autoradio_policy::{
-    answer::{Refuse, redirect, redirect_source, refusal},
     redirect::{Destination, for_listener, for_source},
+    response_heads::{Refuse, redirect, redirect_source, refusal},
 };
 
 use super::{
-    FrontError, admission,
+    FrontError,
     connection::{Front, Request},
-    date, source,
+    date, listener_admission, source,
 };
 use crate::{icecast::Inlets, icecast_state::State};
 
@@ -47,7 +47,7 @@ async fn is_known(front: &Front, mount: &MountName) -> bool {
 pub(super) async fn listener(front: &Front, mount: &MountName, head_only: bool) -> Option<Vec<u8>> {
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = front.mount(mount).await else { return refused(Refuse::UnknownMount) };
-    if let Err(refuse) = admission::check_mount(front.context(), &settings, mount) {
+    if let Err(refuse) = listener_admission::check_mount(front.context(), &settings, mount) {
         return refused(refuse);
     }
     let is_known = is_known(front, mount).await;

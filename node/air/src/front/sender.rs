@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use autoradio_machine::MountName;
 use autoradio_policy::{
     forwarded::Client,
-    sender::{REPORT_EVERY_MS, Report, addresses},
+    sender_messages::{REPORT_EVERY_MS, Report, addresses},
 };
 use autoradio_watched::Watched;
 use tokio::{

@@ -4,9 +4,9 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_policy::{
-    answer::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
     fitness::fitness,
-    sender::{SWITCHED, sender_of},
+    response_heads::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
+    sender_messages::{SWITCHED, sender_of},
     takeover::{is_same_sender, may_return},
 };
 use serde::{Deserialize, Serialize};

@@ -16,7 +16,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use autoradio_policy::{ClusterView, sample};
+use autoradio_policy::{ClusterView, fixture};
 
 use super::{configuration::configuration, *};
 use crate::{
@@ -121,7 +121,7 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
         let target = Target::new(address, secrets.clone(), Layout::ListenersOnly, Counter::default());
         configuration(&settings, SHARES[0], &target, &wanted)
     };
-    let mut view = sample::view();
+    let mut view = fixture::view();
     let (config, receiver) = watch::channel(render(&view));
     let (state, stop, connections) = (SharedState::default(), CancellationToken::new(), Counter::default());
     let mut supervisor = Supervisor {

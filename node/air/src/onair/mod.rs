@@ -4,11 +4,11 @@ mod audience;
 mod awake_clock;
 mod burst;
 mod chunks;
-mod elsewhere;
 mod hls_window;
 mod live;
 #[cfg(test)]
 mod ogg_tests;
+mod peer_queries;
 mod registry;
 mod shows;
 
@@ -16,9 +16,9 @@ pub(crate) use audience::{AGENT_CHARS_MAX, Attendance, Audience, Order, PAGE, Se
 pub use awake_clock::AwakeClock;
 pub use burst::Burst;
 pub use chunks::{Chunk, Joined, Missed};
-pub use elsewhere::Elsewhere;
 pub(crate) use hls_window::{Listed, Window};
 pub(crate) use live::{Cursor, LineId, Next, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
+pub use peer_queries::Elsewhere;
 pub use registry::OnAir;
 pub use shows::Shows;

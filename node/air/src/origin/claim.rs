@@ -7,7 +7,7 @@ use autoradio_machine::{
     Claim, Command, LeaseId, MountName, NodeId, Origin, RangeRequest, Refusal, Response, claim_origin, release_origin,
 };
 use autoradio_policy::{
-    answer::Refuse,
+    response_heads::Refuse,
     takeover::{
         Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, decide, has_moved, is_mute, may_be_back,
         outlives_restart, stalled_ms,

@@ -5,15 +5,15 @@ mod body;
 mod claim;
 mod error;
 mod health;
-mod place;
 mod pump;
 mod silence_meter;
+mod source_slot;
 mod timeline;
 mod writer;
 
 pub(crate) use body::Body;
 pub(crate) use claim::{Claims, Held, claim, release, sweep};
 pub(crate) use error::BodyError;
-pub(crate) use place::seize;
 pub(crate) use pump::{Ended, Login, Pump, SavedPump, encode_title, source_timeout};
+pub(crate) use source_slot::seize;
 pub(crate) use writer::{Standing, Writer};

@@ -21,15 +21,15 @@ use crate::onair::{LiveMount, Seat, SourceHandle};
 
 mod ended;
 mod limits;
-mod numbered;
 mod saved;
+mod sender_frames;
 mod titles;
 
 pub(crate) use ended::Ended;
 use limits::Junk;
 pub(crate) use limits::source_timeout;
-use numbered::Numbering;
 pub(crate) use saved::SavedPump;
+use sender_frames::Numbering;
 pub(crate) use titles::encode_title;
 
 /// While a source is not read, since it is ahead of time, it is so often noted that it lives.

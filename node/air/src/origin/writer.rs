@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
-use autoradio_policy::answer::Refuse;
+use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
 use tokio::time::{Instant, sleep, timeout_at};
 

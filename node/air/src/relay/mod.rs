@@ -4,11 +4,11 @@
 //! pieces), `fetch` (from a URL to bytes of sound), `choice` (of several URLs), `pull` (into the mount's log, with `carry` and `overtake`),
 //! `keep` (whose turn it is).
 
-mod carry;
 mod choice;
 mod client;
 #[cfg(test)]
 mod client_tests;
+mod connection;
 mod error;
 mod fetch;
 mod hls;

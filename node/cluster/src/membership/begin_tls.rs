@@ -1,4 +1,4 @@
-//! The beginning of a plain cluster's change to TLS. The rest goes by itself: see `keep_trust`.
+//! The beginning of a plain cluster's change to TLS. The rest goes by itself: see `certificate_renewal`.
 
 use autoradio_machine::{Command, TrustCommand};
 use futures_util::future::BoxFuture;

@@ -12,7 +12,7 @@ use std::{
 
 use autoradio_machine::NodeId;
 use autoradio_policy::{Load, reach::Unreached};
-use autoradio_process::{backoff::Backoff, lasting::Lasting};
+use autoradio_process::{backoff::Backoff, supervisor::Lasting};
 use autoradio_proto::peer::{LoadReport, ReportReply};
 use autoradio_watched::{News, Watched};
 use futures_util::future::BoxFuture;

@@ -14,7 +14,7 @@ use argon2::Block as Memory;
 use autoradio_process::connection_limits::Block;
 use tokio::{sync::oneshot, time::timeout};
 
-use super::{cache::Known, form::Form, queue::Line};
+use super::{cache::Known, phc_format::Form, queue::Line};
 
 /// Checks at a time: each takes 19 MiB and a core for some 20 ms. This also bounds how fast passwords can be tried.
 const THREADS: usize = 2;

@@ -2,7 +2,7 @@
 
 mod cache;
 mod checks;
-mod form;
+mod phc_format;
 mod queue;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
@@ -11,7 +11,7 @@ use autoradio_process::connection_limits::Seldom;
 use tonic::Status;
 
 pub(crate) use self::checks::Busy;
-use self::form::Form;
+use self::phc_format::Form;
 
 /// Letters and digits that are not taken for one another when read aloud or typed off a screen.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
@@ -32,7 +32,7 @@ fn failed(reason: impl std::fmt::Display) -> Status {
 /// A new password and its hash as a PHC string.
 pub fn make() -> Result<(String, String), Status> {
     let password = random(LENGTH).map_err(failed)?;
-    let hash = form::quick(&password).map_err(failed)?;
+    let hash = phc_format::quick(&password).map_err(failed)?;
     Ok((password, hash))
 }
 
@@ -42,7 +42,7 @@ pub async fn hash(password: String) -> Result<String, Status> {
         return Err(Status::invalid_argument(format!("a password has at most {PASSWORD_BYTES_MAX} bytes")));
     }
     // Who may set passwords was asked who he is.
-    let made = checks::in_turn(None, true, move |memory| form::slow(&password, memory)).await;
+    let made = checks::in_turn(None, true, move |memory| phc_format::slow(&password, memory)).await;
     made.map_err(|busy| Status::resource_exhausted(busy.to_string()))?.map_err(failed)
 }
 
@@ -88,7 +88,7 @@ pub fn renewed(hash: &str, password: &str) -> Option<String> {
     if !is_ours(password) || is_quick(hash) {
         return None;
     }
-    form::quick(password).ok()
+    phc_format::quick(password).ok()
 }
 
 /// Whether a password is as random as ours, as far as can be seen.

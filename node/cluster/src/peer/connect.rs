@@ -9,7 +9,7 @@ use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use super::{host::Host, reachability::Reachability, socket, stream::Stream};
+use super::{name_resolution::Host, reachability::Reachability, socket, stream::Stream};
 use crate::{
     gathered_writes::Gathered,
     trust::{Keyring, PeerName, Wire, explain},

@@ -3,11 +3,11 @@
 //! Used by the clients' port and the front; what is not about one port is here once.
 
 mod certificate;
-mod contents;
 mod error;
+mod file_contents;
+mod file_watching_server;
 mod files;
 mod handshake;
-mod live;
 mod peer;
 mod pem;
 mod provider;
@@ -17,9 +17,9 @@ mod tickets;
 
 pub use certificate::{Facts, facts};
 pub use error::TlsError;
+pub use file_watching_server::{Follower, LiveServer};
 pub use files::TlsFiles;
 pub use handshake::{Refused, accept};
-pub use live::{Follower, LiveServer};
 pub use peer::{PeerAddress, PeerCommonName};
 pub use provider::{install_provider, provider};
 pub use public::{Certified, PublicCertificate};

@@ -15,7 +15,7 @@ use rustls::{
 };
 use tokio::sync::watch;
 
-use super::{Facts, TlsError, TlsFiles, contents::Contents, facts, pem, provider, server::ALPN, tickets::Tickets};
+use super::{Facts, TlsError, TlsFiles, facts, file_contents::Contents, pem, provider, server::ALPN, tickets::Tickets};
 
 /// Chosen where the client has them: each byte of each listener is encrypted by itself, and these take least.
 const CHEAPEST: [CipherSuite; 3] = [

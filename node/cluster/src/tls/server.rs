@@ -9,7 +9,7 @@ use rustls::{
     version::{TLS12, TLS13},
 };
 
-use super::{Facts, TlsError, TlsFiles, contents::Contents, facts, pem, provider};
+use super::{Facts, TlsError, TlsFiles, facts, file_contents::Contents, pem, provider};
 
 /// gRPC, or what else HTTP/1.1 carries.
 pub(super) const ALPN: [&[u8]; 2] = [b"h2", b"http/1.1"];

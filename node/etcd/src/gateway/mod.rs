@@ -17,7 +17,7 @@ mod requests;
 
 use std::sync::Arc;
 
-use autoradio_process::until_sent::UntilTaken;
+use autoradio_process::response_guard::UntilTaken;
 use axum::{
     Router,
     body::Body,

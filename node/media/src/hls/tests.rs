@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     Cut, EpochStart, FLICKS_PER_S, LogLimits, MountLog, Parser, Position, Splicer,
+    numbered_stream::PieceReader,
     ogg::tests::{OPUS_20_MS, opus, opus_head, opus_tags, page},
-    pieces::PieceReader,
 };
 
 /// The timeline begins with segment 100.

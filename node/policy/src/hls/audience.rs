@@ -9,8 +9,8 @@ use autoradio_machine::NodeId;
 
 use crate::{
     ClusterView,
-    dice::{hash, mix},
     fitness::is_alive,
+    seeded_hash::{hash, mix},
 };
 
 /// A listener's id is his household's and his seat's, in JavaScript's whole numbers; a node has no more listeners than seats.

@@ -1,10 +1,10 @@
 //! Transcoding mounts: what liquidsoap is told, and which node runs it.
 
-mod place;
+mod placement;
 mod problems;
 mod script;
 
-pub use place::{Job, OUTPUTS_MAX, Vacancy, by_lease, check, is_gone, vacancies, wait};
+pub use placement::{Job, OUTPUTS_MAX, Vacancy, by_lease, check, is_gone, vacancies, wait};
 pub use problems::problems;
 pub use script::{Front, probe_script, script};
 

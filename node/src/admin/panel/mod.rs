@@ -11,7 +11,7 @@ use autoradio_policy::{
     alias::SHOUTCAST_PAGES,
     forwarded::Client,
     head::RequestHead,
-    logs::Logs,
+    log_holders::Logs,
     panel::{Station, XML, icecast::response},
 };
 use axum::{

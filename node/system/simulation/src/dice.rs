@@ -2,14 +2,14 @@
 
 use std::ops::{Deref, DerefMut, RangeInclusive};
 
-use autoradio_policy::dice::{self, mix};
+use autoradio_policy::seeded_hash::{self, mix};
 
 /// A stream of numbers from a seed, with what a simulation asks of it.
 #[derive(Clone, Debug)]
-pub(crate) struct Dice(dice::Dice);
+pub(crate) struct Dice(seeded_hash::Dice);
 
 impl Deref for Dice {
-    type Target = dice::Dice;
+    type Target = seeded_hash::Dice;
 
     fn deref(&self) -> &Self::Target {
         &self.0
@@ -26,7 +26,7 @@ impl Dice {
     /// A stream for a purpose of its own: what one draws does not move the other.
     pub(crate) fn of(seed: u64, purpose: &str, number: u64) -> Self {
         let hash = purpose.bytes().fold(seed ^ mix(number), |h, b| mix(h ^ u64::from(b)));
-        Self(dice::Dice::new(hash))
+        Self(seeded_hash::Dice::new(hash))
     }
 
     pub(crate) fn within(&mut self, range: RangeInclusive<u64>) -> u64 {

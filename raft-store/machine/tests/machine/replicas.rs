@@ -1,7 +1,7 @@
 //! What nodes of all versions must agree on: how each command is encoded, and what it leads to.
 //!
 //! **A snapshot that changes here means that replicas part in a cluster that is being upgraded.** What is to change hangs on a new
-//! [`Level`] (see `level.rs`), with samples of its own at the end; those that are here stay as they are.
+//! [`Level`] (see `feature_level.rs`), with samples of its own at the end; those that are here stay as they are.
 
 use autoradio_machine::*;
 

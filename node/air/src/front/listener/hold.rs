@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::{
     context::Context,
-    front::{admission::has_source, connection::Front},
+    front::{connection::Front, listener_admission::has_source},
     onair::LiveMount,
     origin::source_timeout,
 };

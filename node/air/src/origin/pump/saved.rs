@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
 use autoradio_media::{Cut, Detector, Parser, Splicer, icy::IcyExtractor};
-use autoradio_policy::answer::Refuse;
+use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};

@@ -25,7 +25,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Status, Streaming};
 
 use super::{
-    tail::furthest,
+    epoch_tail::furthest,
     wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};

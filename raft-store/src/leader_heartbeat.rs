@@ -15,7 +15,7 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind,
     clock::Moment,
     network,
-    rounds::{read, stopped},
+    read_index::{read, stopped},
     votes::ballot,
 };
 

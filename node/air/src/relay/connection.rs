@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Origin, RELAY_PRIORITY};
 use autoradio_media::Container;
-use autoradio_policy::answer::Refuse;
+use autoradio_policy::response_heads::Refuse;
 use bytes::BytesMut;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;

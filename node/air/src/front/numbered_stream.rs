@@ -5,9 +5,9 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, Position, Title, Track,
-    pieces::{Piece, PieceReader},
+    numbered_stream::{Piece, PieceReader},
 };
-use autoradio_policy::answer::{Refuse, head_of_file};
+use autoradio_policy::response_heads::{Refuse, head_of_file};
 use serde::Serialize;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -16,10 +16,10 @@ use tokio::{
 
 use super::{
     FrontError,
-    admission::{check_mount, refusal_for},
     connection::{Front, Request},
     date,
     listener::hold::{hold_of, is_current, is_heard, is_held},
+    listener_admission::{check_mount, refusal_for},
     playlist,
 };
 use crate::{

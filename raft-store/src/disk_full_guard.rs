@@ -17,7 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::{
     Consensus, ConsensusError, RaftStatus, Role, Space, network,
-    rounds::{read, stopped},
+    read_index::{read, stopped},
     types::TypeConfig,
     votes::ballot,
 };

@@ -15,7 +15,7 @@ use tokio::{
 
 use super::{
     Fabric,
-    follow::{Feed, take},
+    replicate::{Feed, take},
     wire::position_from_wire,
 };
 use crate::{

@@ -3,7 +3,7 @@
 use autoradio_proto::admin::SettingInfo;
 
 use super::table::pairs;
-use crate::clean;
+use crate::sanitize;
 
 /// `cluster show`.
 pub(crate) fn settings(settings: &[SettingInfo]) -> String {
@@ -13,7 +13,7 @@ pub(crate) fn settings(settings: &[SettingInfo]) -> String {
 
 /// A value, and whether it is the default.
 pub(crate) fn setting(info: &SettingInfo) -> String {
-    let value = if info.value.is_empty() { "none".into() } else { clean::line(&info.value) };
+    let value = if info.value.is_empty() { "none".into() } else { sanitize::line(&info.value) };
     if info.is_default { format!("{value} (default)") } else { value }
 }
 

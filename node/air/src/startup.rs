@@ -12,10 +12,9 @@ use crate::{
     handover::Saved,
     hls, hooks,
     icecast::{self, Icecast, IcecastError},
+    icecast_tap::LogTap,
     origin::Claims,
-    relay, report, show_keeper,
-    tap::LogTap,
-    transcode,
+    relay, report, show_keeper, transcode,
 };
 
 /// Starts all that has to do with sound; sources and listeners come to these, and what is neither is answered by `pages`. Each part

@@ -1,7 +1,7 @@
 //! A source that sends frames with numbers (`radioctl send`), and goes on where the log ends.
 
 use autoradio_media::{Cut, FrameKind, Numbered, Parser, Piece};
-use autoradio_policy::sender::Report;
+use autoradio_policy::sender_messages::Report;
 use bytes::{Bytes, BytesMut};
 use tokio::{sync::watch, time::Instant};
 

@@ -13,10 +13,10 @@ use autoradio_machine::{
 use super::TranscoderLoad;
 use crate::{
     ClusterView,
-    dice::{hash, mix},
     fitness::{Unfit, fitness, is_alive},
+    seeded_hash::{hash, mix},
     takeover::{Decision, HolderAnswer, patience_ms},
-    turn::turn,
+    task_assignment::turn,
 };
 
 /// One process makes so many mounts of its source at most: its script and one transaction hold them.

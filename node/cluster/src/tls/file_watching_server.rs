@@ -6,7 +6,7 @@ use arc_swap::ArcSwap;
 use rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
-use super::{Facts, TlsError, TlsFiles, contents, contents::Contents, server};
+use super::{Facts, TlsError, TlsFiles, file_contents, file_contents::Contents, server};
 
 /// How often the files are looked at. They are read and compared whole: tools that renew certificates keep time stamps,
 /// exchange symbolic links, or write in place.
@@ -40,7 +40,7 @@ impl LiveServer {
     pub fn open(files: TlsFiles) -> Result<Follower, TlsError> {
         let seen = Contents::read(&files)?;
         let (config, own) = server::configuration(&seen, &files)?;
-        if let Some(key) = contents::open_to_all(&files) {
+        if let Some(key) = file_contents::open_to_all(&files) {
             tracing::warn!(key = %key.display(), "everybody on this machine can read the key; chmod o-r it");
         }
         complain_of(&own, &files);

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
 use autoradio_policy::{
-    answer::Refuse,
+    response_heads::Refuse,
     takeover::{has_moved, may_be_back, stalled_ms},
 };
 use tokio::time::{sleep, timeout};

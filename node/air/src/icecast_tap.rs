@@ -153,7 +153,7 @@ impl Tap for LogTap {
 mod tests {
     use autoradio_machine::Catalog;
 
-    use autoradio_policy::sample;
+    use autoradio_policy::fixture;
 
     use super::*;
     use crate::onair::OnAir;
@@ -162,7 +162,7 @@ mod tests {
     #[tokio::test]
     async fn a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends() {
         let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
-        let (_pictures, view) = ViewHandle::channel(sample::view());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
         let live = on_air.open(&name, &Catalog::default());
         let mut tap = LogTap::new(&live, view);
         assert!(on_air.remove_unused(&live));

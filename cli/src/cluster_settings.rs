@@ -4,10 +4,9 @@ use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo
 use serde::Serialize;
 
 use crate::{
-    clean,
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
-    render,
+    render, sanitize,
 };
 
 /// A setting, as JSON has it.
@@ -53,7 +52,7 @@ impl Session {
         let request = SetSettingRequest { name: name.into(), value: value.into() };
         let ask = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.ask(&format!("cluster set {name}"), Effect::Changes, ask).await?;
-        let said = || format!("{} is now {}, on all nodes.\n", clean::line(&info.name), render::setting(&info));
+        let said = || format!("{} is now {}, on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
         Ok(self.done(said, || OneSetting { setting: info.clone().into() }))
     }
 }

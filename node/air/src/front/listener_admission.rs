@@ -1,7 +1,7 @@
 //! Whether a listener is let in here, or sent elsewhere.
 
 use autoradio_machine::{Mount, MountName};
-use autoradio_policy::{answer::Refuse, fitness::is_alive, forwarded::Client};
+use autoradio_policy::{fitness::is_alive, forwarded::Client, response_heads::Refuse};
 use autoradio_process::connection_limits::{NoPlace, Share};
 
 use super::{connection::Front, playlist};
