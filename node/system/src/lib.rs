@@ -28,7 +28,7 @@ pub use hls_listener::HlsListener;
 pub use listener::Recording;
 pub use own_ca::OwnCa;
 pub use own_etc::own_etc;
-pub use process::{open_files, resident_kib};
+pub use process::{go_first, open_files, resident_kib};
 pub use testbed::{Host, Job, Testbed, program};
 pub use tones::{Tone, heard};
 pub use wait::wait_until;

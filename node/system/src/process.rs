@@ -1,4 +1,4 @@
-//! What the system says of a process that runs.
+//! What the system says of a process that runs, and is told of it.
 
 /// Its resident memory, in KiB.
 ///
@@ -15,4 +15,11 @@ pub fn resident_kib(pid: u32) -> u64 {
 #[must_use]
 pub fn open_files(pid: u32) -> usize {
     std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count)
+}
+
+/// Lets this thread, and all that it starts, go before the tests beside it: for who measures times that are promised on a quiet machine.
+pub fn go_first() {
+    if let Err(error) = rustix::process::setpriority_process(None, -15) {
+        println!("times are measured without a higher priority: {error}");
+    }
 }

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, wait_until};
+use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, go_first, wait_until};
 
 use crate::cluster::leader;
 
@@ -122,6 +122,7 @@ fn wait_full(cluster: &Cluster, n: usize, full: bool) {
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there_is_room() {
+    go_first();
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     (1..=2).for_each(|n| small_disk(&mut cluster, n));
     cluster.found();

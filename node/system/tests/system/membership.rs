@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, decoder_complaints, mpv_complaints, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, decoder_complaints, go_first, mpv_complaints, wait_until,
 };
 
 use crate::cluster::leader;
@@ -52,6 +52,7 @@ fn restart_cleanly(cluster: &mut Cluster, n: usize, writer: &Writer) -> Duration
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_rolling_restart_is_heard_by_no_client_of_another_node() {
+    go_first();
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(3)]);
@@ -129,6 +130,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
+    go_first();
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(3, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(2)]);

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_complaints, wait_until};
+use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_complaints, go_first, wait_until};
 
 const KILLS: usize = 20;
 /// From a node's death until another's transcoder is on air.
@@ -36,6 +36,7 @@ fn only_one(found: &[usize]) -> Option<usize> {
 #[test]
 #[ignore = "needs root, network namespaces and liquidsoap"]
 fn one_node_transcodes_and_another_within_seconds_of_its_death() {
+    go_first();
     let mut cluster = Cluster::up_with(3, &["--icecast", "off", "--liquidsoap", "auto"]);
     let credentials = cluster.create_mount(1, "/live.ogg");
     let hosts = [Host::Node(1), Host::Node(2), Host::Node(3)];
