@@ -10,8 +10,6 @@ use tokio::time::Instant;
 
 /// It notices the end when it has played what it holds: a burst, which is 30 s at most.
 const KNOWN_FOR: Duration = Duration::from_secs(40);
-/// Between its two requests.
-const SECOND_REQUEST_LIMIT: Duration = Duration::from_secs(5);
 /// Five times the listeners that a node is made for.
 const ENTRIES_MAX: usize = 100_000;
 
@@ -19,12 +17,13 @@ const ENTRIES_MAX: usize = 100_000;
 #[derive(Default)]
 pub(in crate::front) struct Reconnects {
     known: HashMap<(MountName, IpAddr), LetGo>,
-    last: Option<Instant>,
+    swept_at: Option<Instant>,
 }
 
 struct LetGo {
     at: Instant,
-    began_anew: Option<Instant>,
+    /// How many VLCs there have begun anew, and are yet to make their second request.
+    begun_anew: u32,
 }
 
 fn is_vlc(user_agent: &str) -> bool {
@@ -36,8 +35,8 @@ impl Reconnects {
     pub(super) fn let_go(&mut self, mount: &MountName, ip: IpAddr, user_agent: &str, now: Instant) {
         self.forget(now);
         if is_vlc(user_agent) && self.known.len() < ENTRIES_MAX {
-            self.known.insert((mount.clone(), ip), LetGo { at: now, began_anew: None });
-            self.last = Some(now);
+            self.known.entry((mount.clone(), ip.to_canonical())).or_insert(LetGo { at: now, begun_anew: 0 }).at = now;
+            self.swept_at.get_or_insert(now);
         }
     }
 
@@ -51,17 +50,18 @@ impl Reconnects {
         now: Instant,
     ) -> bool {
         self.forget(now);
-        let known = is_vlc(user_agent).then(|| self.known.get_mut(&(mount.clone(), ip))).flatten();
+        let known = is_vlc(user_agent).then(|| self.known.get_mut(&(mount.clone(), ip.to_canonical()))).flatten();
         let Some(it) = known.filter(|it| now < it.at + KNOWN_FOR) else { return false };
-        if !wants_titles {
-            it.began_anew = Some(now);
-        }
-        it.began_anew.is_none_or(|at| now > at + SECOND_REQUEST_LIMIT)
+        let is_stale = wants_titles && it.begun_anew == 0;
+        it.begun_anew = it.begun_anew.saturating_add_signed(if wants_titles { -1 } else { 1 });
+        is_stale
     }
 
     fn forget(&mut self, now: Instant) {
-        if self.last.take_if(|last| now >= *last + KNOWN_FOR).is_some() {
-            self.known = HashMap::new();
+        if self.swept_at.is_some_and(|at| now >= at + KNOWN_FOR) {
+            self.known.retain(|_, it| now < it.at + KNOWN_FOR);
+            self.known.shrink_to_fit();
+            self.swept_at = Some(now).filter(|_| !self.known.is_empty());
         }
     }
 }
@@ -83,7 +83,10 @@ mod tests {
             ("another address", 5, other, VLC, true, false),
             ("it begins anew", 6, home, VLC, false, false),
             ("and asks for titles", 6, home, VLC, true, false),
-            ("a second one there goes on by itself", 20, home, VLC, true, true),
+            ("a second one there goes on by itself", 7, home, VLC, true, true),
+            ("and a third, by a proxy that says IPv6", 7, "::ffff:192.0.2.1".parse().unwrap(), VLC, true, true),
+            ("the second begins anew", 8, home, VLC, false, false),
+            ("and was long in being answered", 17, home, VLC, true, false),
             ("much later, when its line broke", 40, home, VLC, true, false),
         ] {
             let now = began + Duration::from_secs(after_s);
