@@ -169,13 +169,15 @@ async fn copy_from(
     let at_start = origin(ctx);
     // Not begun anew by whatever else happens, or it would never end among many nodes.
     let mut ahead = Box::pin(ahead(ctx, live));
-    let mut looks = tokio::time::interval(LOOK_EVERY);
+    let (mut looks, mut reported) = (tokio::time::interval(LOOK_EVERY), None);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             biased;
             // First, since one that is slow may have something to send all the time.
             _ = looks.tick() => {
+                // Frames may come all the time and be late all the same: what others had a look ago has to be here by now.
+                live.catch_up(std::mem::replace(&mut reported, live.reported_end(&ctx.view.now())));
                 let mine = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
                 if let Some(further) = lag.look(mine, lag::furthest(&ctx.view.now(), live.name(), Some(node))) {
                     tracing::info!(

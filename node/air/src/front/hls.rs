@@ -140,7 +140,7 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
         // Anew each time: a sibling in AAC may have been made meanwhile.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
-        if listed.segments.len() >= SEGMENTS_MIN && !window.live().is_behind(&ctx.view.now()) {
+        if listed.segments.len() >= SEGMENTS_MIN && !listed.is_behind {
             return Ok(listed);
         }
         if live.live()
@@ -155,7 +155,7 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
             return Err(Refuse::Other(404, why));
         }
         if Instant::now() >= until {
-            return if listed.segments.is_empty() { Err(not_yet()) } else { Ok(listed) };
+            return if listed.segments.is_empty() || listed.is_behind { Err(not_yet()) } else { Ok(listed) };
         }
         sleep(LOOK_EVERY).await;
     }
@@ -189,5 +189,7 @@ async fn held(
 }
 
 fn not_yet() -> Refuse {
-    Refuse::Busy("no segment has come for a while: the mount's source, or its transcoder, sends nothing".into())
+    Refuse::Busy(
+        "no segment has come for a while: the mount's source or transcoder sends nothing, or this node lags".into(),
+    )
 }

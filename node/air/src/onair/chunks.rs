@@ -154,14 +154,14 @@ impl Chunks {
 
     /// Where a new listener starts that wants at least so many microseconds and bytes; `None` while the log has no frame to start at.
     pub(super) fn join_at(&mut self, log: &MountLog, least: (u64, usize)) -> Option<Joined> {
-        if let Some((_, joined)) = self.bursts.iter().find(|(asked, _)| *asked == least) {
-            return Some(joined.clone());
-        }
         if self.upto.is_none() {
             self.upto = log.newest();
         }
         if log.burst_us(self.upto?, 0, 0) > UNSEALED_US_MAX {
             self.gather(log);
+        }
+        if let Some((_, joined)) = self.bursts.iter().find(|(asked, _)| *asked == least) {
+            return Some(joined.clone());
         }
         let burst_us = log.burst_us(self.upto?, least.0, least.1);
         let point = log.join_point(burst_us).or_else(|| headers_alone(log))?;

@@ -78,6 +78,7 @@ fn a_burst_ends_now_where_the_chunks_end_long_ago() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 50, 1);
     chunks.seal(&log);
+    assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [48, 49, 50]);
     fill(&mut log, 200, 1);
     assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [198, 199, 200]);
 }

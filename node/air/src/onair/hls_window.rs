@@ -34,6 +34,8 @@ const FRESH_FOR: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(crate) struct Listed {
     pub(crate) segments: Vec<Segment>,
+    /// Whether the log was behind the others' when they were taken from it.
+    pub(crate) is_behind: bool,
     /// Their playlist, and the mount under whose name it was asked for first: a sibling's is read under two.
     playlist: OnceLock<(MountName, Bytes)>,
 }
@@ -85,8 +87,11 @@ impl Window {
         let (mut made, now) = (self.made.lock().expect("nothing panics while it holds the segments"), Instant::now());
         if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
             made.looked_at = Some(now);
+            let is_behind = self.live.is_behind(view);
             self.live.with_log(|log| made.follow(log, now));
-            made.list(now, |end, is_overdue| is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue));
+            made.list(now, is_behind, |end, is_overdue| {
+                is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue)
+            });
         }
         read(&made)
     }
@@ -111,7 +116,7 @@ impl Made {
         }
     }
 
-    fn list(&mut self, now: Instant, may_list: impl Fn(Position, bool) -> bool) {
+    fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
         // What was listed stays so, whatever is heard of the others since.
         let was_listed = |segment: &Segment| self.listed.segments.last().is_some_and(|last| last.end == segment.end);
         let newest_first = self.segments.values().rev();
@@ -129,8 +134,8 @@ impl Made {
         }
         listed.reverse();
         let bounds = |segments: &[Segment]| segments.iter().map(|it| (it.mark.number, it.end)).collect::<Vec<_>>();
-        if bounds(&listed) != bounds(&self.listed.segments) {
-            self.listed = Arc::new(Listed { segments: listed, playlist: OnceLock::new() });
+        if bounds(&listed) != bounds(&self.listed.segments) || is_behind != self.listed.is_behind {
+            self.listed = Arc::new(Listed { segments: listed, is_behind, playlist: OnceLock::new() });
         }
     }
 }

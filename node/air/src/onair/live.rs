@@ -13,7 +13,7 @@ use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{
     EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title, hls::SegmentMark,
 };
-use autoradio_policy::{ClusterView, MountLoad, lag};
+use autoradio_policy::MountLoad;
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -22,6 +22,7 @@ use tracing_mutex::stdsync::{Mutex, RwLock};
 use super::awake_clock::AwakeClock;
 
 mod cursor;
+mod lag;
 mod listening;
 mod saved;
 mod source_handle;
@@ -30,6 +31,7 @@ mod tests;
 mod way;
 
 pub(crate) use cursor::{Cursor, LineId, Next};
+use lag::KnownEnd;
 pub use listening::Listening;
 pub use source_handle::SourceHandle;
 use way::Line;
@@ -118,8 +120,7 @@ pub struct LiveMount {
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
-    /// How far other nodes' logs were said to go. It outlasts the connection that said it: a copy may change its upstream halfway.
-    end_elsewhere: Mutex<Option<Position>>,
+    end_elsewhere: Mutex<Option<KnownEnd>>,
 }
 
 impl LiveMount {
@@ -236,7 +237,7 @@ impl LiveMount {
         mut over_gaps: Option<&mut u64>,
     ) -> Result<(), LogError> {
         let (mut result, mut appended) = (Ok(()), 0);
-        let is_past = self.silent_for().is_some_and(|silent| silent >= PAST_AFTER);
+        let is_past = self.is_past();
         {
             let mut log = self.log.write().expect(UNPOISONED);
             if let Some(first) = frames.first().filter(|_| is_past) {
@@ -302,40 +303,6 @@ impl LiveMount {
     pub fn silent_for(&self) -> Option<Duration> {
         let last = *self.last_frame.lock().expect(UNPOISONED);
         last.map(|at| self.clock.now().saturating_sub(at))
-    }
-
-    /// Notes that another node's log goes so far: nobody starts in this one before it has that frame, or one of a later epoch.
-    pub fn catch_up(&self, upto: Option<Position>) {
-        let mut end = self.end_elsewhere.lock().expect(UNPOISONED);
-        *end = (*end).max(upto);
-    }
-
-    /// How far the log is known to go, here or elsewhere.
-    #[must_use]
-    pub fn known_end(&self) -> Option<Position> {
-        let elsewhere = *self.end_elsewhere.lock().expect(UNPOISONED);
-        elsewhere.max(self.newest())
-    }
-
-    /// Whether frames are missing that another node has.
-    #[must_use]
-    pub fn catching_up(&self) -> bool {
-        // The end is read first: a frame that comes between the two looks is then no reason to wait.
-        self.known_end() > self.newest()
-    }
-
-    /// How far the living nodes have said that their logs go.
-    #[must_use]
-    pub fn reported_end(&self, view: &ClusterView) -> Option<Position> {
-        let (_, (epoch, seq)) = lag::furthest(view, &self.name, None)?;
-        // What a log without frames reports.
-        Some(Position { epoch, seq }).filter(|end| *end != Position::default())
-    }
-
-    /// Whether this log's newest frames are the past, as far as this node can tell: it is being copied, or was not for a while.
-    #[must_use]
-    pub fn is_behind(&self, view: &ClusterView) -> bool {
-        self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
     /// What the source sends that was here last: `mp3 44100 Hz stereo`; empty where there was none.

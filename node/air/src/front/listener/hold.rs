@@ -64,12 +64,24 @@ pub(in crate::front) async fn until_current(ctx: &Context, live: &LiveMount) {
     }
 }
 
-/// Whether who has waited so long may start in this log: never in one that is known to be behind, and after a moment in one that
-/// only may be, since its source may be silent.
+/// Whether who has waited so long may start in this log: never in one that is known to be behind or of a show that ended long
+/// ago, and after a moment in one that only may be behind, since its source may be silent.
 pub(in crate::front) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
-    let is_fed_here = || live.source().zip(live.newest()).is_some_and(|(source, newest)| source.epoch == newest.epoch);
-    !live.is_behind(&ctx.view.now())
-        && (live.live() || waited >= DOUBT_LIMIT || !has_source(ctx, live.name()) || is_fed_here())
+    if live.is_behind(&ctx.view.now()) {
+        return false;
+    }
+    if live.live() {
+        return true;
+    }
+    let claimed = ctx.raft.with_catalog(|catalog| catalog.origins.get(live.name()).map(|claim| claim.epoch));
+    match claimed {
+        Some(epoch) if live.newest().is_some_and(|newest| newest.epoch >= epoch) => {
+            live.source().is_some() || waited >= DOUBT_LIMIT
+        }
+        // A source, a relay or a fallback is about to begin.
+        Some(_) => !live.is_past() && waited >= DOUBT_LIMIT,
+        None => !live.is_past(),
+    }
 }
 
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.

@@ -7,7 +7,7 @@ use autoradio_media::{Change, Container};
 use bytes::Buf;
 use tokio::time::Instant;
 
-use super::{Ended, Listener, Progress, join_now};
+use super::{Ended, Listener, Progress, hold::is_held, join_now};
 use crate::{
     context::Context,
     onair::{Burst, Joined, Listening},
@@ -27,9 +27,15 @@ impl Listener {
 impl Progress {
     /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
     pub(super) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
-        let joined = join_now(ctx, listening, Burst::Of(Duration::ZERO)).await;
-        let Joined { mut burst, start: (chain, header_bytes), number } =
-            joined.map_err(|_| Ended::NoSource)?.ok_or(Ended::Deleted)?;
+        let began = Instant::now();
+        let Joined { mut burst, start: (chain, header_bytes), number } = loop {
+            match join_now(ctx, listening, Burst::Of(Duration::ZERO)).await {
+                Ok(joined) => break joined.ok_or(Ended::Deleted)?,
+                // As long as those who have not paused.
+                Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
+                Err(_) => return Err(Ended::NoSource),
+            }
+        };
         let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);
         if (chain.setup != self.chain.setup && !follows)
             || !Container::same_stream(&burst.content_type, &self.content_type)
