@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, Unplayable};
+use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, PlayTime, Unplayable};
 use autoradio_process::pace::Pace;
 use bytes::Bytes;
 use tokio::{
@@ -40,13 +40,14 @@ pub(crate) struct Feed {
     detector: Detector,
     parser: Option<Parser>,
     pace: Pace,
+    play_time: PlayTime,
     events: mpsc::Sender<Event>,
 }
 
 impl Feed {
     pub(crate) fn new(station: Station, events: mpsc::Sender<Event>) -> Self {
         let (detector, pace) = (Detector::new(&station.content_type), Pace::new(Instant::now().into_std()));
-        Self { station, detector, parser: None, pace, events }
+        Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
     }
 
     /// For a file: what it is ahead at its end, the next one that is sent adds to.
@@ -63,7 +64,7 @@ impl Feed {
                 None => return self.detector.unplayable().map_or(Ok(()), Err),
             },
         };
-        let ahead = self.pace.take(Instant::now().into_std(), cuts.iter().map(|cut| cut.duration_us));
+        let ahead = self.pace.take(Instant::now().into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
         self.pass(cuts).await;
         if !ahead.is_zero() {
             sleep(ahead).await;

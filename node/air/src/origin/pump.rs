@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, Origin};
-use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, Unplayable, icy::IcyExtractor};
+use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, PlayTime, Unplayable, icy::IcyExtractor};
 use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
 use autoradio_process::pace::Pace;
 use autoradio_watched::News;
@@ -83,6 +83,7 @@ pub(crate) struct Pump {
     by_content: bool,
     codec: String,
     pace: Pace,
+    play_time: PlayTime,
     health: Health,
     /// It is ahead of time: more is read then.
     resume: Instant,
@@ -131,6 +132,7 @@ impl Pump {
             by_content: false,
             codec: String::new(),
             pace: Pace::new(Instant::now().into_std()),
+            play_time: PlayTime::default(),
             resume: Instant::now(),
             junk: Junk::default(),
             icy: None,
@@ -355,7 +357,7 @@ impl Pump {
             None => cuts,
         };
         self.leave_overlap();
-        self.resume = now + self.pace.take(now.into_std(), cuts.iter().map(|cut| cut.duration_us));
+        self.resume = now + self.pace.take(now.into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
         self.append(cuts);
     }
 

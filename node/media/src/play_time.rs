@@ -1,0 +1,122 @@
+//! For how long frames play, also those of MPEG-TS and AC-3, which are cut anywhere and do not say it: a file of these must not be read
+//! faster than it plays either. Where in doubt it is counted too short, so that no live source is held up.
+
+use crate::Cut;
+
+const TS_PACKET_BYTES: usize = 188;
+const TS_SYNC: u8 = 0x47;
+/// Clock references come ten times a second at least (ISO/IEC 13818-1 §2.7.2); a longer step is a jump of the clock.
+const PCR_STEP_MAX: u64 = 90_000;
+
+/// Follows one source's frames.
+#[derive(Debug, Default)]
+pub struct PlayTime(Option<Clock>);
+
+#[derive(Debug)]
+enum Clock {
+    /// What frames say.
+    Frames,
+    /// The first PID that had a clock reference, and its last one in 90 kHz.
+    Pcr(Option<(u16, u64)>),
+    /// Sync frames that are as the first.
+    Ac3(Ac3Header),
+}
+
+impl PlayTime {
+    /// Of the next frame, in microseconds.
+    pub fn of(&mut self, cut: &Cut) -> u32 {
+        let clock = self.0.get_or_insert_with(|| match cut.data.first() {
+            _ if cut.duration_us > 0 => Clock::Frames,
+            Some(&TS_SYNC) => Clock::Pcr(None),
+            _ => Ac3Header::of(&cut.data).map_or(Clock::Frames, Clock::Ac3),
+        });
+        let us = match clock {
+            Clock::Frames => cut.duration_us.into(),
+            Clock::Pcr(last) => pcr_ticks(&cut.data, last) * 100 / 9,
+            Clock::Ac3(first) => {
+                cut.data.windows(6).filter_map(Ac3Header::of).filter(|it| it == first).map(|it| it.duration_us).sum()
+            }
+        };
+        u32::try_from(us).unwrap_or(u32::MAX)
+    }
+}
+
+/// How far the clock has gone on in the whole packets among these bytes.
+fn pcr_ticks(bytes: &[u8], last: &mut Option<(u16, u64)>) -> u64 {
+    let is_aligned = |at: &usize| bytes.iter().skip(*at).step_by(TS_PACKET_BYTES).all(|byte| *byte == TS_SYNC);
+    let packets = (0..TS_PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default();
+    let mut ticks = 0;
+    for (pid, now) in packets.chunks_exact(TS_PACKET_BYTES).filter_map(pcr) {
+        let (first_pid, before) = last.get_or_insert((pid, now));
+        if pid == *first_pid {
+            ticks += now.checked_sub(std::mem::replace(before, now)).filter(|step| *step <= PCR_STEP_MAX).unwrap_or(0);
+        }
+    }
+    ticks
+}
+
+/// A packet's PID, and the base of the clock reference in its adaptation field (§2.4.3.4).
+fn pcr(packet: &[u8]) -> Option<(u16, u64)> {
+    let &[_, high, low, control, 7..=183, flags, a, b, c, d, e, ..] = packet else { return None };
+    (control & 0x20 != 0 && flags & 0x10 != 0)
+        .then(|| (u16::from_be_bytes([high & 0x1f, low]), u64::from_be_bytes([0, 0, 0, a, b, c, d, e]) >> 7))
+}
+
+/// What stays the same in the sync frames of one substream of AC-3 or E-AC-3 (ATSC A/52 §5.4.1, Annex E).
+#[derive(Debug, PartialEq, Eq)]
+struct Ac3Header {
+    constant: [u8; 3],
+    duration_us: u64,
+}
+
+impl Ac3Header {
+    fn of(bytes: &[u8]) -> Option<Self> {
+        let &[0x0b, 0x77, substream, _, format, version, ..] = bytes else { return None };
+        let (constant, blocks) = match version >> 3 {
+            // The lowest bit of the size is padding.
+            6 | 8 => ([0, format >> 1, version], 6),
+            16 => ([substream >> 3, format, version >> 3], [1, 2, 3, 6][usize::from(format >> 4 & 3)]),
+            _ => return None,
+        };
+        let rate_hz = [48_000, 44_100, 32_000].get(usize::from(format >> 6))?;
+        Some(Self { constant, duration_us: blocks * 256 * 1_000_000 / rate_hz })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Parser;
+
+    fn seconds(stream: &[u8]) -> f64 {
+        let mut time = PlayTime::default();
+        let cuts = Parser::raw().push(&stream.to_vec().into());
+        cuts.iter().map(|cut| f64::from(time.of(cut)) / 1e6).sum()
+    }
+
+    #[test]
+    fn a_transport_stream_plays_as_its_clock_goes_and_a_jump_is_no_sound() {
+        let packet = |tenth: u64| {
+            let base = ((tenth * 9_000) << 7).to_be_bytes();
+            [&[TS_SYNC, 1, 0, 0x30, 7, 0x10][..], &base[3..], &[0; 177]].concat()
+        };
+        let stream: Vec<u8> = (0..=300).chain(90_000..=90_300).flat_map(packet).collect();
+        assert!((59.0..=60.0).contains(&seconds(&stream)), "{}", seconds(&stream));
+    }
+
+    #[test]
+    fn ac_3_plays_as_long_as_its_frames_and_what_is_not_known_for_no_time() {
+        for header in [[0x0b, 0x77, 9, 9, 0x14, 0x40], [0x0b, 0x77, 1, 0x7f, 0x34, 0x87]] {
+            let stream = [&header[..], &[0x55; 762]].concat().repeat(1_000);
+            assert!((31.9..=32.001).contains(&seconds(&stream)), "{}", seconds(&stream));
+        }
+        assert!(seconds(&b"NSVs".repeat(9_000)) == 0.0);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_bytes_panic(first in proptest::sample::select(&[TS_SYNC, 0x0b][..]), rest: Vec<u8>) {
+            seconds(&[vec![first, 0x77], rest].concat().repeat(4));
+        }
+    }
+}
