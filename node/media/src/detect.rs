@@ -108,11 +108,9 @@ impl Detector {
     #[must_use]
     pub fn new(content_type: &str) -> Self {
         let container = Container::of_mime(content_type);
-        // Containers of video that are not known here may have MP3 or AAC within them, whole.
-        let is_video = container == Container::Bytes && content_type.trim().to_ascii_lowercase().starts_with("video/");
         let says_nothing = container == Container::Bytes && !is_believed(content_type);
         let (container, content_type) = if says_nothing { TYPES[0] } else { (container, content_type) };
-        let others = TYPES.iter().filter(|(other, _)| *other != container && !is_video);
+        let others = TYPES.iter().filter(|(other, _)| *other != container);
         Self {
             announced: Candidate::new(content_type),
             others: others.map(|(_, content_type)| Candidate::new(content_type)).collect(),
@@ -171,6 +169,7 @@ impl Detector {
             self.tag_left = tag;
         }
         let is_believed = is_believed(&self.announced.content_type);
+        let is_video = self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
         let is_own = is_believed && !may_be_known(start);
         let found = signature(start).filter(|_| start.len() >= TAG_HEADER_BYTES);
         match found.or(is_own.then_some(Signature::None))? {
@@ -181,6 +180,8 @@ impl Detector {
             }
             Signature::Passes(name) => self.only((!is_believed).then_some(name)),
             Signature::Refused(why) => self.refused = Some(why),
+            // Containers of video that are not known here may have MP3 or AAC within them, whole; none begins with it.
+            Signature::None if is_believed && is_video && start.first() != Some(&0xff) => self.only(None),
             Signature::None if is_believed && !is_own => self.enough_bytes = HELD_BYTES_MAX,
             Signature::None => {}
         }
