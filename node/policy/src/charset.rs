@@ -26,14 +26,27 @@ pub fn canonical(name: &str) -> Result<String, String> {
 pub(crate) fn of(bytes: &[u8], said: Option<&'static Encoding>, usual: Option<&'static Encoding>) -> &'static Encoding {
     let said = said.filter(|said| *said != UTF_8);
     match std::str::from_utf8(bytes) {
-        // Short texts in charsets of several bytes a letter are UTF-8 by chance.
-        Ok(_) => said.filter(|said| !said.is_single_byte()).unwrap_or(UTF_8),
+        Ok(text) => said.filter(|said| is_utf_8_by_chance(text, said)).unwrap_or(UTF_8),
         // Cut within its last letter.
         Err(error) if error.error_len().is_none() && !bytes[..error.valid_up_to()].is_ascii() && said.is_none() => {
             UTF_8
         }
         Err(_) => said.or(usual).unwrap_or_else(|| guess(bytes)),
     }
+}
+
+/// UTF-16 and ISO-2022-JP may look like ASCII. And one letter in five of GBK or EUC is UTF-8 of two bytes: one or two may be, but no more,
+/// and not within a Latin word.
+fn is_utf_8_by_chance(text: &str, said: &'static Encoding) -> bool {
+    let foreign = || text.chars().filter(|letter| !letter.is_ascii());
+    let is_in_word = |(one, next): (char, char)| {
+        one.is_ascii() != next.is_ascii() && (one.is_ascii_alphabetic() || next.is_ascii_alphabetic())
+    };
+    !said.is_ascii_compatible()
+        || (!said.is_single_byte()
+            && foreign().count() <= 2
+            && foreign().all(|letter| letter.len_utf8() == 2)
+            && !text.chars().zip(text.chars().skip(1)).any(is_in_word))
 }
 
 fn guess(bytes: &[u8]) -> &'static Encoding {
@@ -82,6 +95,10 @@ mod tests {
         assert_eq!(of("é".as_bytes(), greek, russian), UTF_8);
         assert_eq!(Some(of(b"\xe1", greek, russian)), greek);
         assert_eq!(Some(of(b"\xe1", Some(UTF_8), russian)), russian);
+        for (title, said) in [("Björk", "Shift_JIS"), ("Кино", "GBK"), ("花", "EUC-JP"), ("Édith", "EUC-KR")] {
+            assert_eq!(of(title.as_bytes(), named(said.as_bytes()), None), UTF_8, "{title}");
+        }
+        assert_eq!(of(b"\xd0\xbe", named(b"GBK"), None).name(), "GBK");
         assert!(canonical("CP1251").as_deref() == Ok("windows-1251") && canonical("runes").is_err());
     }
 }
