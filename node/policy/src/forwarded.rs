@@ -53,15 +53,14 @@ impl Client {
     #[must_use]
     pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
         self.host = head.header("host").and_then(host);
-        let last = |name| list(head, name).last().copied();
         if !is_trusted(proxies, self.address.ip()) {
             return self;
         }
-        let (mut proto, mut named) = (last("x-forwarded-proto"), last("x-forwarded-host"));
+        let (mut proto, mut named, mut hops) = (None, None, 0_usize);
         let is_standard = head.header("x-forwarded-for").is_none();
         // From the nearest hop outwards: what stands before the first stranger is his own word.
         for hop in list(head, if is_standard { "forwarded" } else { "x-forwarded-for" }).into_iter().rev() {
-            self.is_proxied = true;
+            hops += 1;
             (proto, named) = (parameter(hop, "proto").or(proto), parameter(hop, "host").or(named));
             let Some(address) = address(parameter(hop, "for").unwrap_or(hop)) else { break };
             self.address = address;
@@ -69,11 +68,20 @@ impl Client {
                 break;
             }
         }
-        self.is_proxied |= proto.or(named).is_some();
+        // Where each proxy added its item, that of the outermost one that is trusted.
+        let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).last();
+        // Where a proxy writes both kinds, they are about the same client.
+        let is_same =
+            |hop: &&str| parameter(hop, "for").and_then(address).is_some_and(|it| it.ip() == self.address.ip());
+        let same = list(head, "forwarded").into_iter().rfind(is_same);
+        let proto = proto.or(outermost("x-forwarded-proto")).or(same.and_then(|hop| parameter(hop, "proto")));
+        let named = named.or(outermost("x-forwarded-host")).or(same.and_then(|hop| parameter(hop, "host")));
+        self.is_proxied |= hops > 0 || proto.or(named).is_some();
         self.is_secure = proto.map_or(self.is_secure, |proto| proto.eq_ignore_ascii_case("https"));
         self.host = named.and_then(host).or(self.host);
         let usual = if self.is_secure { 443 } else { 80 };
-        let port = last("x-forwarded-port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port != usual);
+        let port =
+            outermost("x-forwarded-port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port != usual);
         if let Some((host, port)) =
             self.host.as_mut().filter(|host| host.ends_with(']') || !host.contains(':')).zip(port)
         {
@@ -136,6 +144,16 @@ mod tests {
                 "10.0.0.1",
                 "Forwarded: for=192.0.2.6;host=b, For=\"[2001:db8::1]:4\";proto=https;host=a",
                 "2001:db8::1 https://a",
+            ),
+            (
+                "10.0.0.1",
+                "Forwarded: for=192.0.2.7;proto=https;host=a|X-Forwarded-For: 192.0.2.7",
+                "192.0.2.7 https://a",
+            ),
+            (
+                "10.0.0.1",
+                "X-Forwarded-For: 192.0.2.7, 10.0.0.2|X-Forwarded-Host: made.up, a, b|X-Forwarded-Proto: https, http",
+                "192.0.2.7 https://a",
             ),
             ("10.0.0.1", "X-Forwarded-Host: <a>|X-Forwarded-Port: 8443", "10.0.0.1 http://inside:8443"),
         ] {
