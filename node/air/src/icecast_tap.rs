@@ -7,13 +7,13 @@ use std::{
 
 use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
-use autoradio_media::{Container, FrameKind, Position, Title};
+use autoradio_media::{Change, Container, FrameKind, Position, Title};
 use bytes::Bytes;
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
     icecast::{Beginning, Next, Tap},
-    onair::LiveMount,
+    onair::{LiveMount, OnAir},
 };
 
 /// A feed is given so much at once at most.
@@ -25,6 +25,10 @@ const GATHER: Duration = Duration::from_millis(250);
 
 /// How often is looked whether a mount that has no source is still there.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// The same while it is fed and nothing comes.
+const SILENT_LOOK_EVERY: Duration = Duration::from_secs(1);
+/// By then all who came before the source left have been counted.
+const UNHEARD_HOLD: Duration = Duration::from_secs(3);
 
 /// A reader of a mount's log, which does not keep it: a log that nobody else wants is forgotten, and this ends.
 pub(crate) struct LogTap {
@@ -32,6 +36,9 @@ pub(crate) struct LogTap {
     name: MountName,
     appends: watch::Receiver<u64>,
     view: ViewHandle,
+    on_air: OnAir,
+    /// The frame that this connection began with, and the one that was read last.
+    first: Option<Position>,
     at: Option<Position>,
     content_type: String,
     begin: Option<Bytes>,
@@ -40,12 +47,14 @@ pub(crate) struct LogTap {
 impl LogTap {
     /// A reader of this log.
     #[must_use]
-    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle) -> Self {
+    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: OnAir) -> Self {
         Self {
             live: Arc::downgrade(live),
             name: live.name().clone(),
             appends: live.appends(),
             view,
+            on_air,
+            first: None,
             at: None,
             content_type: String::new(),
             begin: None,
@@ -54,6 +63,14 @@ impl LogTap {
 
     fn hold(&self) -> Option<Duration> {
         self.view.now().hold(&self.name)
+    }
+
+    /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.
+    fn is_held(&self, silent: Duration) -> bool {
+        self.hold().is_some_and(|hold| silent < hold)
+            && (silent < UNHEARD_HOLD
+                || self.view.now().catalog.origins.contains_key(&self.name)
+                || self.on_air.heard_beside(&self.name) > 0)
     }
 
     /// Starts at a join point, if frames come in and there is one.
@@ -66,6 +83,7 @@ impl LogTap {
             let content_type = log.epoch_start(point.first.epoch).map(|e| e.content_type.clone());
             Some((point, content_type.unwrap_or_default(), log.title()))
         })?;
+        self.first = Some(point.first);
         self.at = Some(match point.first {
             Position { epoch, seq: 0 } => Position { epoch: epoch.saturating_sub(1), seq: u64::MAX },
             Position { epoch, seq } => Position { epoch, seq: seq - 1 },
@@ -89,7 +107,10 @@ impl LogTap {
         for frame in frames {
             let content_type =
                 live.with_log(|log| log.epoch_start(frame.position.epoch).map(|e| e.content_type.clone()));
-            if content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
+            // Icecast would go on with the old header of WebM, and its listeners with their old decoders.
+            let is_other = Some(frame.position) != self.first
+                && live.with_log(|log| log.change(&frame)).is_some_and(|change| change != Change::Setup);
+            if is_other || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
                 return Some(Next::NewType);
             }
             if frame.kind != FrameKind::Title {
@@ -141,8 +162,7 @@ impl Tap for LogTap {
                 }
                 return next;
             }
-            let left = self.hold().map_or(Duration::ZERO, |hold| hold.saturating_sub(silent));
-            if left.is_zero() || matches!(timeout(left, self.appends.changed()).await, Ok(Err(_))) {
+            if !self.is_held(silent) || matches!(timeout(SILENT_LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
                 return Next::End;
             }
         }
@@ -152,11 +172,34 @@ impl Tap for LogTap {
 #[cfg(test)]
 mod tests {
     use autoradio_machine::Catalog;
-
+    use autoradio_media::{EpochStart, Frame};
     use autoradio_policy::fixture;
 
     use super::*;
-    use crate::onair::OnAir;
+
+    /// MP3 frames of a second each, at 44.1 kHz (0x90) or 48 (0x94).
+    fn append(live: &LiveMount, epoch: u64, rate: u8) {
+        live.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+        let (kind, data) = (FrameKind::Join, Bytes::from([[0xff, 0xfb, rate, 0xc0], [0; 4]].concat()));
+        let frame = |seq| Frame { position: Position { epoch, seq }, kind, duration_us: 1_000_000, data: data.clone() };
+        live.append(vec![frame(0), frame(1)], None).unwrap();
+    }
+
+    #[test]
+    fn a_stream_that_decoders_cannot_follow_gets_a_new_connection_once() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
+        let live = on_air.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, on_air.clone());
+        let is_audio = |next| matches!(next, Some(Next::Audio(frames)) if frames.len() == 2);
+        append(&live, 1, 0x90);
+        assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
+        append(&live, 2, 0x90);
+        assert!(is_audio(tap.read(&live)));
+        append(&live, 3, 0x94);
+        assert_eq!(tap.read(&live), Some(Next::NewType));
+        assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
+    }
 
     /// The local Icecast's feed held the log of every mount for good: stations that had gone stayed in the status.
     #[tokio::test]
@@ -164,7 +207,7 @@ mod tests {
         let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
         let (_pictures, view) = ViewHandle::channel(fixture::view());
         let live = on_air.open(&name, &Catalog::default());
-        let mut tap = LogTap::new(&live, view);
+        let mut tap = LogTap::new(&live, view, on_air.clone());
         assert!(on_air.remove_unused(&live));
         drop(live);
         assert!(on_air.get(&name).is_none());

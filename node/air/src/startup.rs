@@ -39,7 +39,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     if let Some(icecast) = icecast {
         let own = ctx.clone();
         icecast.feed(ctx, ctx.on_air.watch_kept_up(), move |name| {
-            Some(LogTap::new(&own.on_air.get(name)?, own.view.clone()))
+            Some(LogTap::new(&own.on_air.get(name)?, own.view.clone(), own.on_air.clone()))
         });
     }
     Ok(())

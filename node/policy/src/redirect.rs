@@ -22,7 +22,7 @@ pub enum Destination {
     Icecast(NodeId, String),
     /// Every Icecast's node is full.
     Full,
-    /// No Icecast runs on a node that is in service: the front serves.
+    /// No Icecast runs on a node that is in service, or none could serve the format: the front does.
     Front,
 }
 
@@ -42,6 +42,11 @@ fn url(view: &ClusterView, member: &Member, mount: &MountName) -> Option<String>
 /// Where this node's listener of the number `turn` goes.
 #[must_use]
 pub fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
+    // Icecast does not know FLAC without Ogg, and keeps no header for who comes later.
+    let mut logs = running(view).filter_map(|(_, load)| load.mounts.get(mount)).filter(|log| log.live);
+    if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
+        return Destination::Front;
+    }
     let policy = &view.settings.lb_policy;
     let has_room =
         |(member, load): &(&Member, &Load)| clients_percent(member, load).max(bandwidth_percent(member, load)) < 100;
@@ -124,6 +129,13 @@ mod tests {
                 assert!(sent[&id].abs_diff(due) <= due / 10, "{sent:?}");
             }
         }
+    }
+
+    #[test]
+    fn the_front_serves_flac_without_ogg_itself() {
+        let mut it = example();
+        it.log("/a", 2, 7, 9).content_type = "audio/flac".into();
+        assert_eq!(for_listener(&it.view, &name("/a"), 0), Destination::Front);
     }
 
     #[test]

@@ -224,10 +224,10 @@ async fn mute(listen: SocketAddr, every: Duration, state: SharedState) {
     }
 }
 
-/// Whether it says anything, if only that there is no such file.
+/// Whether it says anything, if only that there is no such file. It is asked for one that it has, or it would log a warning each time.
 async fn answers(target: SocketAddr) -> io::Result<()> {
     let mut stream = TcpStream::connect(target).await?;
-    stream.write_all(b"GET /are-you-there HTTP/1.0\r\n\r\n").await?;
+    stream.write_all(b"GET /style.css HTTP/1.0\r\n\r\n").await?;
     stream.read_u8().await.map(drop)
 }
 

@@ -36,7 +36,7 @@ pub(crate) enum Next {
     Audio(Vec<Bytes>),
     /// A new title. In its place for MP3 and AAC; Ogg and WebM carry their own.
     Title(String),
-    /// A chain of another content type begins: Icecast takes that in a new connection only.
+    /// A stream of another type or format begins: Icecast takes that in a new connection only.
     NewType,
     /// The mount was deleted, or had no frames for longer than its hold.
     End,
