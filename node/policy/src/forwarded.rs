@@ -69,7 +69,7 @@ impl Client {
             }
         }
         // Where each proxy added its item, that of the outermost one that is trusted.
-        let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).last();
+        let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).next_back();
         // Where a proxy writes both kinds, they are about the same client.
         let is_same =
             |hop: &&str| parameter(hop, "for").and_then(address).is_some_and(|it| it.ip() == self.address.ip());
