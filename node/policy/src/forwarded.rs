@@ -70,12 +70,7 @@ impl Client {
         }
         // Where each proxy added its item, that of the outermost one that is trusted.
         let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).next_back();
-        // Where a proxy writes both kinds, they are about the same client.
-        let is_same =
-            |hop: &&str| parameter(hop, "for").and_then(address).is_some_and(|it| it.ip() == self.address.ip());
-        let same = list(head, "forwarded").into_iter().rfind(is_same);
-        let proto = proto.or(outermost("x-forwarded-proto")).or(same.and_then(|hop| parameter(hop, "proto")));
-        let named = named.or(outermost("x-forwarded-host")).or(same.and_then(|hop| parameter(hop, "host")));
+        let (proto, named) = (proto.or(outermost("x-forwarded-proto")), named.or(outermost("x-forwarded-host")));
         self.is_proxied |= hops > 0 || proto.or(named).is_some();
         self.is_secure = proto.map_or(self.is_secure, |proto| proto.eq_ignore_ascii_case("https"));
         self.host = named.and_then(host).or(self.host);
@@ -148,7 +143,7 @@ mod tests {
             (
                 "10.0.0.1",
                 "Forwarded: for=192.0.2.7;proto=https;host=a|X-Forwarded-For: 192.0.2.7",
-                "192.0.2.7 https://a",
+                "192.0.2.7 http://inside",
             ),
             (
                 "10.0.0.1",
