@@ -169,7 +169,6 @@ impl Detector {
             self.tag_left = tag;
         }
         let is_believed = is_believed(&self.announced.content_type);
-        let is_video = self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
         let is_own = is_believed && !may_be_known(start);
         let found = signature(start).filter(|_| start.len() >= TAG_HEADER_BYTES);
         match found.or(is_own.then_some(Signature::None))? {
@@ -180,8 +179,6 @@ impl Detector {
             }
             Signature::Passes(name) => self.only((!is_believed).then_some(name)),
             Signature::Refused(why) => self.refused = Some(why),
-            // Containers of video that are not known here may have MP3 or AAC within them, whole; none begins with it.
-            Signature::None if is_believed && is_video && start.first() != Some(&0xff) => self.only(None),
             Signature::None if is_believed && !is_own => self.enough_bytes = HELD_BYTES_MAX,
             Signature::None => {}
         }
@@ -198,8 +195,12 @@ impl Detector {
 
     fn decide(&mut self) -> Option<Detected> {
         // Bytes of no known codec are all taken for frames.
-        let least = if is_believed(&self.announced.content_type) { 0 } else { self.announced.bytes };
-        let sure = self.others.iter_mut().filter(|other| other.is_sure() && other.bytes > least);
+        let is_believed = is_believed(&self.announced.content_type);
+        let least = if is_believed { 0 } else { self.announced.bytes };
+        // Containers of video that are not known here may have MP3 or AAC within them, whole.
+        let is_video = is_believed && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
+        let is_within = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
+        let sure = self.others.iter_mut().filter(|other| other.is_sure() && other.bytes > least && !is_within(other));
         if let Some(best) = sure.max_by_key(|other| other.bytes) {
             return Some(Self::give(best));
         }

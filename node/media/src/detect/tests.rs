@@ -74,8 +74,10 @@ fn what_is_strange_passes_as_it_is() {
     assert_eq!((found.as_str(), frames.len()), ("application/x-own", noise.len()));
     let ts = [&[0x47][..], &mp3()[..187]].concat().repeat(9);
     assert_eq!(detect("audio/mpeg", &ts, 100), ("video/mp2t".into(), ts));
-    let video = [&b"\0\0\x01\xba....."[..], &mp3()].concat();
-    assert_eq!(detect("video/mpeg", &video, 1_400), ("video/mpeg".into(), video));
+    for start in [b"\0\0\x01\xba.....", b"\xff\xff......."] {
+        let video = [&start[..], &mp3()].concat();
+        assert_eq!(detect("video/mpeg", &video, 1_400), ("video/mpeg".into(), video));
+    }
     // A cover picture before the first frame is not strange.
     let size = 500_000_u32;
     let tag = [&b"ID3\x04\0\0"[..], &[0, (size >> 14) as u8 & 127, (size >> 7) as u8 & 127, size as u8 & 127]].concat();
