@@ -67,10 +67,11 @@ impl LogTap {
 
     /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.
     fn is_held(&self, silent: Duration) -> bool {
+        let catalog = &self.view.now().catalog;
+        let will_go_on = catalog.origins.contains_key(&self.name)
+            || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
         self.hold().is_some_and(|hold| silent < hold)
-            && (silent < UNHEARD_HOLD
-                || self.view.now().catalog.origins.contains_key(&self.name)
-                || self.on_air.heard_beside(&self.name) > 0)
+            && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
     }
 
     /// Starts at a join point, if frames come in and there is one.

@@ -38,6 +38,13 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A MIME type and a body.
 type File = (&'static str, Bytes);
 
+/// Who is new here must not begin in a log that is behind; who listens is glad of each segment that it has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Asker {
+    New,
+    Listening,
+}
+
 /// Answers one request.
 pub(super) async fn serve(
     front: &Front,
@@ -50,8 +57,8 @@ pub(super) async fn serve(
     let household = household(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
     let found = async {
         let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
-        admit(front, &request, (&mount, &settings), household).await?;
-        file(ctx, (&mount, &settings), resource).await
+        let asker = admit(front, &request, (&mount, &settings), household).await?;
+        file(ctx, (&mount, &settings), resource, asker).await
     };
     let (content_type, mut body) = match found.await {
         Ok(file) => file,
@@ -76,7 +83,7 @@ async fn admit(
     request: &Request,
     (mount, settings): (&MountName, &Mount),
     household: u64,
-) -> Result<(), Refuse> {
+) -> Result<Asker, Refuse> {
     let ctx = front.context();
     if ctx.hls.is_kicked(mount, household) {
         return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()));
@@ -85,7 +92,7 @@ async fn admit(
         return Err(Refuse::SilentMount);
     }
     if ctx.hls.returns(mount, household) {
-        return Ok(());
+        return Ok(Asker::Listening);
     }
     // He keeps no place here, but where he is counted.
     let has_room = || front.listeners().take(request.from.ip()).map(drop).map_err(refusal_for);
@@ -95,10 +102,15 @@ async fn admit(
         return Err(full);
     }
     ctx.hls.admit(mount, household);
-    Ok(())
+    Ok(Asker::New)
 }
 
-async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: Resource) -> Result<File, Refuse> {
+async fn file(
+    ctx: &Context,
+    (mount, settings): (&MountName, &Mount),
+    resource: Resource,
+    asker: Asker,
+) -> Result<File, Refuse> {
     let window = |mount| {
         let catalog = ctx.raft.catalog();
         ctx.hls.window(&ctx.on_air, &catalog, &sound_of(&catalog, mount))
@@ -106,14 +118,14 @@ async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: 
     let until = Instant::now() + HOLD_LIMIT;
     match resource {
         Resource::Playlist => {
-            let listed = listed(ctx, || window(mount), until).await?;
+            let listed = listed(ctx, || window(mount), until, asker).await?;
             Ok((playlist::CONTENT_TYPE, listed.playlist(mount)))
         }
         Resource::Variants => {
             let (catalog, mut variants) = (ctx.raft.catalog(), Vec::new());
             let on_air = settings.variants.iter().filter(|variant| catalog.origins.contains_key(*variant));
             for variant in std::iter::once(mount).chain(on_air) {
-                match listed(ctx, || window(variant), until).await {
+                match listed(ctx, || window(variant), until, asker).await {
                     Ok(listed) => variants.push((variant_uri(mount, variant), listed.segments.clone())),
                     Err(refuse) if variant == mount => return Err(refuse),
                     Err(_) => {}
@@ -135,12 +147,18 @@ async fn file(ctx: &Context, (mount, settings): (&MountName, &Mount), resource: 
 }
 
 /// What a playlist has, once that is enough to begin with.
-async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant) -> Result<Arc<Listed>, Refuse> {
+async fn listed(
+    ctx: &Context,
+    window: impl Fn() -> Arc<Window>,
+    until: Instant,
+    asker: Asker,
+) -> Result<Arc<Listed>, Refuse> {
     loop {
         // Anew each time: a sibling in AAC may have been made meanwhile.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
-        if listed.segments.len() >= SEGMENTS_MIN && !listed.is_behind {
+        let is_past = listed.is_behind && asker == Asker::New;
+        if listed.segments.len() >= SEGMENTS_MIN && !is_past {
             return Ok(listed);
         }
         if live.live()
@@ -155,7 +173,7 @@ async fn listed(ctx: &Context, window: impl Fn() -> Arc<Window>, until: Instant)
             return Err(Refuse::Other(404, why));
         }
         if Instant::now() >= until {
-            return if listed.segments.is_empty() || listed.is_behind { Err(not_yet()) } else { Ok(listed) };
+            return if listed.segments.is_empty() || is_past { Err(not_yet()) } else { Ok(listed) };
         }
         sleep(LOOK_EVERY).await;
     }

@@ -39,7 +39,7 @@ mod task;
 mod unsent;
 
 pub(super) use fanout::Fanout;
-use hold::{RETURN_LIMIT, hold_of, is_heard, until_current};
+use hold::{RETURN_LIMIT, awaits_fallback, hold_of, is_heard, until_current};
 pub(super) use progress::Progress;
 pub(super) use reconnects::Reconnects;
 
@@ -242,7 +242,10 @@ async fn join(
     let codec = || format().map(|format| format.describe()).unwrap_or_default();
     loop {
         listening = listening.with_one_chain(player.one_chain);
-        let joined = join_now(ctx, &mut listening, burst).await.ok().flatten();
+        let joined = match join_now(ctx, &mut listening, burst).await {
+            Err(_) if awaits_fallback(ctx, settings, listening.live()) => continue,
+            joined => joined.ok().flatten(),
+        };
         // Only now the codec is known. Chains are Ogg's: for others the log is not searched.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
         if !is_ogg || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {

@@ -84,6 +84,11 @@ pub(in crate::front) fn is_current(ctx: &Context, live: &LiveMount, waited: Dura
     }
 }
 
+/// Whether a show has ended, and the mount's fallback is yet to begin: who comes meanwhile waits for it with the others.
+pub(super) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
+    !settings.fallback.is_empty() && live.is_past() && live.silent_for() < Some(hold_of(ctx, live.name()))
+}
+
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
 fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
