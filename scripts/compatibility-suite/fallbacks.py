@@ -10,6 +10,8 @@ from process import Process, output, require
 TIMES = 20
 # --fallback-after and half a second.
 SILENCE_MAX_S = 2.5
+# Longer than the row takes: where ffmpeg begins a file of Vorbis anew its own granules step back, of which players warn.
+OTHER_S = 400
 
 
 def come_and_go(cluster, playing, format):
@@ -27,7 +29,7 @@ def come_and_go(cluster, playing, format):
         require("the other one is on air", lambda: (f"{other} is heard" in output(show)) == fallback)
         time.sleep(3)
 
-    stays, command = Process("other", encoder(other, tone(format, hz=1000))), encoder(live, tone(format))
+    stays, command = Process("other", encoder(other, tone(format, hz=1000, seconds=OTHER_S))), encoder(live, tone(format))
     output(f"./radioctl --socket n3.sock edit-mount {live} --fallback {other}")
     source = Process("live", command)
     time.sleep(8)
