@@ -1,10 +1,8 @@
 //! For how long frames play, also those of MPEG-TS and AC-3, which are cut anywhere and do not say it: a file of these must not be read
 //! faster than it plays either. Where in doubt it is counted too short, so that no live source is held up.
 
-use crate::Cut;
+use crate::{Cut, ts};
 
-const TS_PACKET_BYTES: usize = 188;
-const TS_SYNC: u8 = 0x47;
 /// Clock references come ten times a second at least (ISO/IEC 13818-1 §2.7.2); a longer step is a jump of the clock.
 const PCR_STEP_MAX: u64 = 90_000;
 
@@ -27,7 +25,7 @@ impl PlayTime {
     pub fn of(&mut self, cut: &Cut) -> u32 {
         let clock = self.0.get_or_insert_with(|| match cut.data.first() {
             _ if cut.duration_us > 0 => Clock::Frames,
-            Some(&TS_SYNC) => Clock::Pcr(None),
+            Some(&ts::SYNC) => Clock::Pcr(None),
             _ => Ac3Header::of(&cut.data).map_or(Clock::Frames, Clock::Ac3),
         });
         let us = match clock {
@@ -43,10 +41,10 @@ impl PlayTime {
 
 /// How far the clock has gone on in the whole packets among these bytes.
 fn pcr_ticks(bytes: &[u8], last: &mut Option<(u16, u64)>) -> u64 {
-    let is_aligned = |at: &usize| bytes.iter().skip(*at).step_by(TS_PACKET_BYTES).all(|byte| *byte == TS_SYNC);
-    let packets = (0..TS_PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default();
+    let is_aligned = |at: &usize| bytes.iter().skip(*at).step_by(ts::PACKET_BYTES).all(|byte| *byte == ts::SYNC);
+    let packets = (0..ts::PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default();
     let mut ticks = 0;
-    for (pid, now) in packets.chunks_exact(TS_PACKET_BYTES).filter_map(pcr) {
+    for (pid, now) in packets.chunks_exact(ts::PACKET_BYTES).filter_map(pcr) {
         let (first_pid, before) = last.get_or_insert((pid, now));
         if pid == *first_pid {
             ticks += now.checked_sub(std::mem::replace(before, now)).filter(|step| *step <= PCR_STEP_MAX).unwrap_or(0);
@@ -98,7 +96,7 @@ mod tests {
     fn a_transport_stream_plays_as_its_clock_goes_and_a_jump_is_no_sound() {
         let packet = |tenth: u64| {
             let base = ((tenth * 9_000) << 7).to_be_bytes();
-            [&[TS_SYNC, 1, 0, 0x30, 7, 0x10][..], &base[3..], &[0; 177]].concat()
+            [&[ts::SYNC, 1, 0, 0x30, 7, 0x10][..], &base[3..], &[0; 177]].concat()
         };
         let stream: Vec<u8> = (0..=300).chain(90_000..=90_300).flat_map(packet).collect();
         assert!((59.0..=60.0).contains(&seconds(&stream)), "{}", seconds(&stream));
@@ -115,7 +113,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn no_bytes_panic(first in proptest::sample::select(&[TS_SYNC, 0x0b][..]), rest: Vec<u8>) {
+        fn no_bytes_panic(first in proptest::sample::select(&[ts::SYNC, 0x0b][..]), rest: Vec<u8>) {
             seconds(&[vec![first, 0x77], rest].concat().repeat(4));
         }
     }

@@ -3,8 +3,9 @@
 
 use bytes::{Bytes, BytesMut};
 
-const PACKET_BYTES: usize = 188;
-const SYNC: u8 = 0x47;
+/// Packets have so many bytes, each with `SYNC` first.
+pub(crate) const PACKET_BYTES: usize = 188;
+pub(crate) const SYNC: u8 = 0x47;
 const PID_OF_PROGRAMMES: u16 = 0;
 /// MPEG-1 and MPEG-2 audio, AAC in ADTS.
 const SOUND_TYPES: [u8; 3] = [0x03, 0x04, 0x0f];

@@ -1,11 +1,8 @@
 //! What the first bytes of a stream say of it.
 
 use super::Unplayable;
-use crate::{Container, flac};
+use crate::{Container, flac, ts};
 
-/// MPEG-TS: packets of so many bytes, each with this one first.
-const TS_PACKET_BYTES: usize = 188;
-const TS_SYNC: u8 = 0x47;
 /// The longest mark ends there.
 const MARK_BYTES: usize = 8;
 
@@ -36,7 +33,7 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
         [b'N', b'S', b'V', ..] => Signature::Passes("video/nsv"),
         // Its sync word, and a version that there is.
         [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passes("audio/ac3"),
-        [TS_SYNC, ..] if [*start.get(TS_PACKET_BYTES)?, *start.get(2 * TS_PACKET_BYTES)?] == [TS_SYNC; 2] => {
+        [ts::SYNC, ..] if [*start.get(ts::PACKET_BYTES)?, *start.get(2 * ts::PACKET_BYTES)?] == [ts::SYNC; 2] => {
             Signature::Passes("video/mp2t")
         }
         _ => Signature::None,
