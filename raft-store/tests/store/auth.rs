@@ -132,11 +132,7 @@ async fn a_member_that_came_by_a_snapshot_judges_as_the_others() {
     }
     cluster.node(cluster.leader().await).snapshot_now(PATIENCE).await.unwrap();
     cluster.start(away).await.unwrap();
-    eventually("it gets a snapshot", || async {
-        let restored = cluster.counters[&away].restored.lock().unwrap().clone();
-        restored.into_iter().find(|index| *index > SNAPSHOT_EVERY)
-    })
-    .await;
+    cluster.wait_restored(away, SNAPSHOT_EVERY).await;
     write_by_rule(&cluster, "with it").await;
     all_have_one_state(&cluster).await;
     // Now it decides what they apply.

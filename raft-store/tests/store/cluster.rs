@@ -255,4 +255,10 @@ impl Cluster {
     pub(crate) async fn wait_value(&self, id: NodeId, key: &str, value: &str) {
         eventually("a value everywhere", || async { (self.get(id, key)? == value).then_some(()) }).await;
     }
+
+    /// Until a node's observer was told of a snapshot beyond this index, which may be after its state can be read.
+    pub(crate) async fn wait_restored(&self, id: NodeId, beyond: LogIndex) {
+        let restored = || self.counters[&id].restored.lock().unwrap().iter().copied().find(|index| *index > beyond);
+        eventually("it gets a snapshot", || async { restored() }).await;
+    }
 }

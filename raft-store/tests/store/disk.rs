@@ -135,7 +135,7 @@ async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
     cluster.put("a", "60").await;
     cluster.wait_value(hurt, "a", "60").await;
     assert_eq!(cluster.get(hurt, "large"), Some(large));
-    assert!(!cluster.counters[&hurt].restored.lock().unwrap().is_empty());
+    cluster.wait_restored(hurt, 0).await;
 }
 
 /// A process that had no descriptor left ended with "the disk failed" at its next snapshot, and all nodes write theirs at the

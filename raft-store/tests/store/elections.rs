@@ -100,7 +100,7 @@ async fn a_node_that_was_away_too_long_is_brought_up_by_a_snapshot() {
     }
     cluster.start(away).await.unwrap();
     cluster.wait_value(away, "a", "199").await;
-    assert!(cluster.counters[&away].restored.lock().unwrap().iter().any(|index| *index > 100));
+    cluster.wait_restored(away, 100).await;
     assert!((0..5).all(|i| cluster.get(away, &format!("large{i}")).as_ref() == Some(&large)));
     // And it starts again from that snapshot.
     cluster.stop(away).await;
