@@ -58,7 +58,7 @@ pub struct Mount {
     pub username: String,
     /// The password's hash, as a PHC string. What checking it costs is bounded before it is proposed.
     pub password_hash: String,
-    /// Burst on connect, in milliseconds of audio, 0 to 30,000; `None` for the node's default (4,000).
+    /// Burst on connect, in milliseconds of audio, 0 to 30,000; `None` for the cluster's default.
     #[serde(default)]
     pub burst_ms: Option<u32>,
     /// How long listeners are held without a source, in milliseconds, up to an hour; `None` for the cluster's.
