@@ -6,6 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use crate::undo::Undo;
+
 /// Room for a store and its snapshots; it takes what is written.
 const BYTES: u64 = 2 << 30;
 
@@ -13,6 +15,7 @@ const BYTES: u64 = 2 << 30;
 #[derive(Debug)]
 pub(crate) struct Disk {
     folder: PathBuf,
+    _unmount: Undo,
 }
 
 fn run(program: &str, arguments: &[&Path]) -> Result<(), String> {
@@ -32,7 +35,9 @@ impl Disk {
             .map_err(|error| format!("{}: {error}", file.display()))?;
         run("mkfs.ext4", &["-q".as_ref(), "-E".as_ref(), "lazy_itable_init=1".as_ref(), file])?;
         run("mount", &["-o".as_ref(), "loop".as_ref(), file, folder])?;
-        Ok(Self { folder: folder.to_owned() })
+        // Who waits for a frozen disk cannot even be killed.
+        let _unmount = Undo::by(r#"fsfreeze --unfreeze "$1"; umount --lazy "$1""#, &[folder.as_ref()]);
+        Ok(Self { folder: folder.to_owned(), _unmount })
     }
 
     /// From now on every write waits.
@@ -44,15 +49,5 @@ impl Disk {
     pub(crate) fn thaw(&self) {
         // Fails where it is not frozen.
         let _is_frozen = run("fsfreeze", &["--unfreeze".as_ref(), &self.folder]);
-    }
-}
-
-impl Drop for Disk {
-    /// Who waits for a frozen disk cannot even be killed.
-    fn drop(&mut self) {
-        self.thaw();
-        if let Err(error) = run("umount", &["--lazy".as_ref(), &self.folder]) {
-            eprintln!("{error}");
-        }
     }
 }

@@ -16,6 +16,7 @@ mod own_etc;
 mod process;
 mod testbed;
 mod tones;
+mod undo;
 mod wait;
 mod whole;
 mod writer;

@@ -1,4 +1,4 @@
-//! `scripts/testbed` as a value: up when made, down when dropped.
+//! `scripts/testbed` as a value: up when made, down when dropped or when the test is killed.
 
 use std::{
     fs::File,
@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use crate::wait::wait_until;
+use crate::{undo::Undo, wait::wait_until};
 
 /// A host of the testbed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,7 @@ impl Host {
 #[derive(Debug)]
 pub struct Testbed {
     id: String,
+    down: Undo,
     folder: tempfile::TempDir,
 }
 
@@ -57,6 +58,10 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the crate is two below the root").to_owned()
 }
 
+fn script() -> PathBuf {
+    root().join("scripts/testbed")
+}
+
 /// A program under test (`AUTORADIO_BIN_DIR`, else `target/release`).
 #[must_use]
 pub fn program(name: &str) -> PathBuf {
@@ -70,11 +75,10 @@ impl Testbed {
     /// Brings hosts up.
     #[must_use]
     pub fn up(hosts: usize) -> Self {
-        // `scripts/test` finds what a test that was ended left behind by the prefix.
-        let prefix = std::env::var("AUTORADIO_TESTBED_PREFIX").unwrap_or_default();
-        let id = format!("{prefix}{}n{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        let id = format!("{}n{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let testbed = Self { id, folder };
+        let down = Undo::by(r#"AUTORADIO_TESTBED_ID=$1 "$2" down"#, &[id.as_ref(), script().as_ref()]);
+        let testbed = Self { id, down, folder };
         testbed.script(&["up", &hosts.to_string()]);
         testbed
     }
@@ -88,9 +92,17 @@ impl Testbed {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(root().join("scripts/testbed"));
+        let mut command = Command::new(script());
         command.args(arguments).env("AUTORADIO_TESTBED_ID", &self.id).stdin(Stdio::null());
         command
+    }
+
+    /// What `scripts/testbed exec` comes to. Tests ask nodes thousands of times: a shell each time would be much of their work.
+    fn on(&self, host: Host, command: &[&str]) -> Command {
+        let mut ip = Command::new("ip");
+        ip.args(["netns", "exec", &format!("autoradio-{}-{}", self.id, host.argument())]);
+        ip.args(command).stdin(Stdio::null());
+        ip
     }
 
     /// Runs the script and expects success.
@@ -119,8 +131,7 @@ impl Testbed {
     /// Runs a program on a host to its end.
     #[must_use]
     pub fn exec(&self, host: Host, command: &[&str]) -> Output {
-        let host = host.argument();
-        self.command(&[&["exec", host.as_str()], command].concat()).output().expect("scripts/testbed runs")
+        self.on(host, command).output().expect("ip runs")
     }
 
     /// Starts a program on a host; its output goes to a file in the testbed's folder.
@@ -132,12 +143,10 @@ impl Testbed {
             let _is_first = std::fs::rename(&path, older);
         }
         let log = File::create(path).expect("a log file");
-        let host = host.argument();
-        let mut line = self.command(&[&["exec", host.as_str()], command].concat());
+        let mut line = self.on(host, command);
         // A group of its own, so that the whole of it can be killed.
         std::os::unix::process::CommandExt::process_group(&mut line, 0);
-        let child =
-            line.stdout(log.try_clone().expect("a second handle")).stderr(log).spawn().expect("scripts/testbed runs");
+        let child = line.stdout(log.try_clone().expect("a second handle")).stderr(log).spawn().expect("ip runs");
         Job { child }
     }
 
@@ -158,7 +167,7 @@ impl Drop for Testbed {
                 tail.into_iter().rev().for_each(|line| eprintln!("{line}"));
             }
         }
-        let _ = self.command(&["down"]).status();
+        self.down.run();
         if let Some(kept) = std::env::var_os("AUTORADIO_TESTBED_LOGS") {
             let kept = Path::new(&kept).join(&self.id);
             let copied = Command::new("cp").arg("--recursive").args([&self.folder("logs"), &kept]).status();
@@ -178,7 +187,7 @@ impl Job {
         let _ = Command::new("kill").args([signal, "--", &group]).stderr(Stdio::null()).status();
     }
 
-    /// The process' id: of the program itself, which took the place of `scripts/testbed`.
+    /// The process' id: of the program itself, which took the place of `ip netns exec`.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.child.id()

@@ -2,6 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+/// The shortest and the longest pause between two looks.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(250));
+
 /// Polls until `probe` gives something, at most `limit`; returns it with how long that took.
 ///
 /// # Panics
@@ -9,10 +12,12 @@ use std::time::{Duration, Instant};
 pub fn wait_until<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Option<T>) -> (T, Duration) {
     let start = Instant::now();
     loop {
+        let looked = Instant::now();
         if let Some(found) = probe() {
             return (found, start.elapsed());
         }
         assert!(start.elapsed() < limit, "waited {limit:?} in vain for: {what}");
-        std::thread::sleep(Duration::from_millis(50));
+        // Most probes start a program: on a slow machine they must not take the processor from what is waited for.
+        std::thread::sleep((3 * looked.elapsed()).clamp(PAUSE.0, PAUSE.1));
     }
 }

@@ -21,6 +21,7 @@ mod redirects;
 mod secrets;
 mod sender;
 mod snapshots;
+mod testbed;
 mod transcoding;
 mod trust;
 mod versions;
