@@ -21,12 +21,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tracing::level_filters::STATIC_MAX_LEVEL;
 use tracing_subscriber::{EnvFilter, filter::LevelFilter, fmt::MakeWriter};
 
 use crate::config::args::{LogFormat, Options};
 
 /// What other people's crates say matters when it goes wrong.
-const QUIET: &str = "h2=warn,hyper=warn,sled=warn,tonic=warn,tower=warn";
+const QUIET: &str = "h2=warn,hyper=warn,tonic=warn,tower=warn";
 
 /// openraft says several times a second that a node cannot be reached. What an administrator needs of it this crate says
 /// itself, once ([`autoradio_policy::chronicle`]); the library is heard by who looks for a fault.
@@ -42,6 +43,20 @@ fn openraft(level: &str) -> &'static str {
 /// that, a word that is no level leaves a log with nothing in it.
 fn filter(level: &str) -> String {
     format!("{QUIET},{},info,{level}", openraft(level))
+}
+
+/// The filter with no level beyond `most`, which is what was compiled in: asked for more, the library prints advice for programmers.
+fn at_most(filter: &str, most: LevelFilter) -> String {
+    let capped = |word: &str| {
+        // A module's name alone means all that it says.
+        if !no_levels(word).is_empty() {
+            return format!("{word}={most}");
+        }
+        let (module, level) = word.split_at(word.rfind('=').map_or(0, |at| at + 1));
+        let is_beyond = level.trim().parse::<LevelFilter>().is_ok_and(|level| level > most);
+        if is_beyond { format!("{module}{most}") } else { word.to_owned() }
+    };
+    filter.split(',').map(capped).collect::<Vec<_>>().join(",")
 }
 
 /// Words of `--log-level` that are neither a level nor one for a module.
@@ -225,7 +240,7 @@ pub fn start(options: &Options) -> io::Result<()> {
     let _first = OUTPUT.set(Lines::of("output", Form::Text, io::stdout().as_fd())?);
     let _first = ERRORS.set(errors.clone());
     std::panic::set_hook(Box::new(panicked));
-    let filter = EnvFilter::new(filter(&options.log_level));
+    let filter = EnvFilter::new(at_most(&filter(&options.log_level), STATIC_MAX_LEVEL));
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(errors);
     // Colours only where somebody looks at them.
     let lines = lines.with_ansi(io::stderr().is_terminal());
@@ -351,6 +366,13 @@ mod tests {
         assert!(filter("Debug").contains("openraft=warn"));
         // The last one counts.
         assert!(filter("info,openraft=info").ends_with("openraft=info"));
+    }
+
+    #[test]
+    fn no_more_is_asked_for_than_was_compiled_in() {
+        let asked = "warn,TRACE,h2=trace,backtrace=info,tonic";
+        assert_eq!(at_most(asked, LevelFilter::DEBUG), "warn,debug,h2=debug,backtrace=info,tonic=debug");
+        assert_eq!(at_most(asked, LevelFilter::TRACE), "warn,TRACE,h2=trace,backtrace=info,tonic=trace");
     }
 
     /// `AUTORADIO_LOG_LEVEL=warning` left a log without a line, errors included.
