@@ -8,6 +8,7 @@ use std::{
 use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container, FrameKind, Position, Title};
+use autoradio_policy::fallback;
 use bytes::Bytes;
 use tokio::{sync::watch, time::timeout};
 
@@ -62,7 +63,7 @@ impl LogTap {
     }
 
     fn hold(&self) -> Option<Duration> {
-        self.view.now().hold(&self.name)
+        fallback::hold(&self.view.now(), &self.name)
     }
 
     /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.

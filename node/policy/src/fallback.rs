@@ -26,6 +26,16 @@ pub fn after(mount: &Mount) -> Duration {
     mount.fallback_after_ms.map_or(AFTER, |ms| Duration::from_millis(ms.into()))
 }
 
+/// How long the mount's listeners are held without sound, at any port: its hold time, and until its fallback must have begun.
+/// `None` where there is no such mount.
+#[must_use]
+pub fn hold(view: &ClusterView, mount: &MountName) -> Option<Duration> {
+    /// A fallback needs a moment to begin, also at another node.
+    const MARGIN: Duration = Duration::from_secs(10);
+    let with_fallback = view.catalog.mounts.get(mount).filter(|mount| !mount.fallback.is_empty());
+    Some(view.hold(mount)?.max(with_fallback.map_or(Duration::ZERO, |mount| after(mount) + MARGIN)))
+}
+
 /// This node's turn to stand in: 0 for the first; the others wait a little longer each. `None` where it is no member that lives.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
@@ -125,6 +135,19 @@ mod tests {
         turns.sort_unstable();
         assert_eq!(turns, [0, 1, 2, 3]);
         assert_eq!(turn(&ClusterView { me: 9, ..it.view.clone() }, &name("/a")), None);
+    }
+
+    #[test]
+    fn listeners_are_held_until_a_late_fallback_has_begun() {
+        let mut it = Example::nodes(1);
+        let held_s = |it: &Example| hold(&it.view, &name("/a")).map(|hold| hold.as_secs());
+        assert_eq!(held_s(&it), None);
+        (it.mount("/a").hold_ms, it.mount("/a").fallback_after_ms) = (Some(30_000), Some(45_000));
+        assert_eq!(held_s(&it), Some(30), "there is no fallback");
+        it.mount("/a").fallback = vec![Fallback::Silence];
+        assert_eq!(held_s(&it), Some(55));
+        it.mount("/a").fallback_after_ms = None;
+        assert_eq!(held_s(&it), Some(30));
     }
 
     /// One link was broken, and a station that all others heard was chopped into pieces.

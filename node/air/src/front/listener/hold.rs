@@ -17,8 +17,6 @@ use crate::{
 pub(super) const RETURN_LIMIT: Duration = Duration::from_secs(3);
 /// Icecast's time for a source that sends nothing.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
-/// Listeners of a mount that has a fallback are held so long beyond the moment when that begins.
-const FALLBACK_MARGIN: Duration = Duration::from_secs(10);
 /// How long a log without new frames is doubted whose source is elsewhere: by then the other nodes have said how far they are.
 const DOUBT_LIMIT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -103,8 +101,5 @@ pub(in crate::front) fn is_held(ctx: &Context, mount: &MountName, silent: Durati
 pub(in crate::front) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
     // A mount that was made a moment ago may not be in the view yet.
     let view = ctx.view.now();
-    let hold = view.hold(mount).unwrap_or(view.settings.hold);
-    // What is heard without a source needs a moment to begin, also at another node.
-    let fallback = view.catalog.mounts.get(mount).filter(|mount| !mount.fallback.is_empty());
-    fallback.map_or(hold, |mount| hold.max(fallback::after(mount) + FALLBACK_MARGIN))
+    fallback::hold(&view, mount).unwrap_or(view.settings.hold)
 }
