@@ -58,7 +58,12 @@ pub(super) async fn serve(
     let found = async {
         let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
         let asker = admit(front, &request, (&mount, &settings), household).await?;
-        file(ctx, (&mount, &settings), resource, asker).await
+        let file = file(ctx, (&mount, &settings), resource, asker).await?;
+        // Only now: who was refused because the log is behind is still new when he asks again.
+        if asker == Asker::New {
+            ctx.hls.admit(&mount, household);
+        }
+        Ok::<_, Refuse>(file)
     };
     let (content_type, mut body) = match found.await {
         Ok(file) => file,
@@ -101,7 +106,6 @@ async fn admit(
     {
         return Err(full);
     }
-    ctx.hls.admit(mount, household);
     Ok(Asker::New)
 }
 
