@@ -13,6 +13,7 @@ use std::{
 use axum::{
     body::Body,
     extract::{Request, State},
+    http::HeaderMap,
     middleware::Next,
     response::Response,
 };
@@ -123,14 +124,18 @@ pub async fn count(State(calls): State<Arc<Calls>>, request: Request, next: Next
     counts.started.fetch_add(1, Relaxed);
     let ending = Ending { counts, code: None };
     let answer = finished(next.run(request).await);
-    let code = Status::from_header_map(answer.headers()).map(|status| status.code());
-    match code {
+    match code_in(answer.headers()) {
         Some(code) => {
             ending.with(code);
             answer
         }
         None => answer.map(|body| Body::new(Counted { body, ending })),
     }
+}
+
+/// The code alone: a whole [`Status`] copies all headers.
+fn code_in(headers: &HeaderMap) -> Option<Code> {
+    headers.get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes()))
 }
 
 fn finished(answer: Response) -> Response {
@@ -168,9 +173,9 @@ impl HttpBody for Counted {
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let polled = Pin::new(&mut self.body).poll_frame(cx);
         if let Poll::Ready(Some(Ok(frame))) = &polled
-            && let Some(status) = frame.trailers_ref().and_then(Status::from_header_map)
+            && let Some(code) = frame.trailers_ref().and_then(code_in)
         {
-            self.ending.code = Some(status.code());
+            self.ending.code = Some(code);
         }
         polled
     }
