@@ -215,6 +215,8 @@ async fn who_refuses_a_candidate_for_its_shorter_log_stands_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
     let cluster = Cluster::of(3).await;
+    // A leader that nobody has heard yet may be replaced.
+    cluster.put("a", "1").await;
     let before = cluster.leader().await;
     let term = cluster.node(before).status().term;
     cluster.slow_down(Duration::from_millis(1_500));
@@ -232,6 +234,8 @@ async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
     let cluster = Cluster::of(3).await;
+    // A leader that nobody has heard yet may be replaced.
+    cluster.put("a", "1").await;
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let closed = leader % 3 + 1;
