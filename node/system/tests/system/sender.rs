@@ -157,6 +157,13 @@ fn formats() -> Vec<(String, &'static str)> {
     Encoding::ALL.iter().map(|it| (it.ffmpeg().join(" "), it.ending())).chain(flac).collect()
 }
 
+/// Makes `made.ENDING` for each: all before any is sent, since a busy machine takes much longer for some than for others.
+fn make_each_format(studio: &Path, seconds: u32) {
+    let outputs = formats().into_iter().map(|(encoding, ending)| format!("{encoding} pipe:1 >made.{ending}"));
+    let encode = outputs.map(|output| format!("{NOISE} -t {seconds} -ac 2 {output} & ")).collect::<String>() + "wait";
+    assert!(Command::new("bash").args(["-c", &encode]).current_dir(studio).status().is_ok_and(|it| it.success()));
+}
+
 /// What a node that never died would have made of a file: its headers, and its sound.
 fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
     let bytes = std::fs::read(made).expect("it was made").into();
@@ -173,9 +180,7 @@ fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
 fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died() {
     let mut cluster = Cluster::up(3);
     let studio = cluster.testbed.folder("studio");
-    let outputs = formats().into_iter().map(|(encoding, ending)| format!("{encoding} pipe:1 >made.{ending}"));
-    let encode = outputs.map(|output| format!("{NOISE} -t 11 -ac 2 {output} & ")).collect::<String>() + "wait";
-    assert!(Command::new("bash").args(["-c", &encode]).current_dir(&studio).status().is_ok_and(|it| it.success()));
+    make_each_format(&studio, 11);
     let mut streams = Vec::new();
     for (port, (_, ending)) in (8001..).zip(formats()) {
         let (mount, log) = (format!("/{ending}"), format!("{ending}.log"));
@@ -218,10 +223,11 @@ fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_o
 fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power() {
     let cluster = Cluster::up(3);
     let studio = cluster.testbed.folder("studio");
+    make_each_format(&studio, 50);
     let mut streams = Vec::new();
-    for (encoding, ending) in formats().into_iter().filter(|(_, ending)| *ending != Encoding::Vorbis.ending()) {
+    for (_, ending) in formats().into_iter().filter(|(_, ending)| *ending != Encoding::Vorbis.ending()) {
         let (mount, log, made) = (format!("/{ending}"), format!("{ending}.log"), studio.join(format!("made.{ending}")));
-        let line = format!("{NOISE} -t 50 -ac 2 {encoding} - >{0} && cat {0} | SEND", made.display());
+        let line = format!("cat {} | SEND", made.display());
         streams.push((send(&cluster, &mount, &log, &line), mount, log, made));
     }
     let listen = |(_, mount, log, _): &(Job, String, String, _)| {
