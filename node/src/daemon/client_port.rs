@@ -8,7 +8,7 @@ use axum::{
     Json, Router,
     extract::{FromRef, State},
     http::{HeaderMap, StatusCode, Uri, header::CONTENT_TYPE},
-    middleware::from_fn_with_state,
+    middleware::{from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::get,
 };
@@ -19,7 +19,7 @@ use super::{
     StartError, cluster_tls, health,
     http::{Limits, Listener, Port},
     ports, process_metrics,
-    request_filter::{Names, Rule, is_grpc},
+    request_filter::{self, Names, is_grpc},
 };
 use crate::{admin, config::Config, context::Context, status};
 
@@ -39,10 +39,10 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let v2 = etcd::v2::router(context.etcd.clone());
     let grpc = grpc.reset_fallback().layer(from_fn_with_state(calls.clone(), etcd::count));
     let gateway = etcd::gateway::router(&grpc.clone().fallback(unknown));
-    let grpc = grpc.layer(Rule::OnlyGrpc);
+    let grpc = grpc.layer(from_fn(request_filter::only_grpc));
     let names = Names { own: cluster_tls::hosts(&context.config, None).into(), view: context.view.clone() };
     let router = plain.merge(gateway).merge(grpc).merge(v2).fallback(unknown);
-    let router = router.layer(Rule::NoPages(names));
+    let router = router.layer(from_fn_with_state(names, request_filter::refuse_pages));
     let lasting = &context.lasting;
     lasting.keep("the count of leaders", context.etcd.clone(), |context, _| {
         Box::pin(etcd::metrics::count_leaders(context.clone()))

@@ -4,23 +4,18 @@
 //! sends what a form could. So what a browser sends for a page is refused, whatever it is for; this port has no pages.
 //! gRPC is taken in its own form only, which no browser can send without TLS.
 
-use std::{
-    future::{Ready, ready},
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::sync::Arc;
 
 use autoradio_cluster::view::ViewHandle;
 use axum::{
-    extract::Request,
+    extract::{Request, State},
     http::{
         HeaderMap, Method, StatusCode, Version,
         header::{ACCEPT_LANGUAGE, CONTENT_TYPE, HOST, ORIGIN, USER_AGENT},
     },
+    middleware::Next,
     response::{IntoResponse, Response},
 };
-use futures_util::future::Either;
-use tower::{Layer, Service};
 
 use super::http::Encrypted;
 
@@ -65,60 +60,22 @@ impl Unfit {
     }
 }
 
-/// A service behind a look at each request's head. axum's `from_fn` would copy all that is behind it twice a request.
-#[derive(Clone)]
-pub(super) struct Filtered<S> {
-    rule: Rule,
-    inner: S,
-}
-
-/// What is refused.
-#[derive(Clone)]
-pub(super) enum Rule {
-    /// What a browser sends for a web page; for the whole port.
-    NoPages(Names),
-    /// What is not gRPC; for its services.
-    OnlyGrpc,
-}
-
-impl Rule {
-    fn check(&self, request: &Request) -> Result<(), Unfit> {
-        let (version, headers) = (request.version(), request.headers());
-        match self {
-            Self::NoPages(names) => {
-                let encrypted = request.extensions().get::<Encrypted>().is_some();
-                let asked = Asked { method: request.method(), version, headers, encrypted };
-                asked.check(&names.own, &names.view.now().settings.domain)
-            }
-            Self::OnlyGrpc if version == Version::HTTP_2 && is_grpc(headers) => Ok(()),
-            Self::OnlyGrpc => Err(Unfit::NoGrpc),
-        }
+/// Refuses what a browser sends for a web page; for the whole port.
+pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, next: Next) -> Response {
+    let encrypted = request.extensions().get::<Encrypted>().is_some();
+    let asked = Asked { method: request.method(), version: request.version(), headers: request.headers(), encrypted };
+    match asked.check(&names.own, &names.view.now().settings.domain) {
+        Ok(()) => next.run(request).await,
+        Err(unfit) => unfit.answer(request.headers()),
     }
 }
 
-impl<S> Layer<S> for Rule {
-    type Service = Filtered<S>;
-
-    fn layer(&self, inner: S) -> Filtered<S> {
-        Filtered { rule: self.clone(), inner }
+/// Refuses what is not gRPC; for its services.
+pub(super) async fn only_grpc(request: Request, next: Next) -> Response {
+    if request.version() == Version::HTTP_2 && is_grpc(request.headers()) {
+        return next.run(request).await;
     }
-}
-
-impl<S: Service<Request, Response = Response>> Service<Request> for Filtered<S> {
-    type Response = Response;
-    type Error = S::Error;
-    type Future = Either<S::Future, Ready<Result<Response, S::Error>>>;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(cx)
-    }
-
-    fn call(&mut self, request: Request) -> Self::Future {
-        match self.rule.check(&request) {
-            Ok(()) => Either::Left(self.inner.call(request)),
-            Err(unfit) => Either::Right(ready(Ok(unfit.answer(request.headers())))),
-        }
-    }
+    Unfit::NoGrpc.answer(request.headers())
 }
 
 /// Whether a request is one of gRPC's. `application/grpc-web` is another protocol, which browsers speak.
