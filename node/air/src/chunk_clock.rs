@@ -6,6 +6,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
+use autoradio_policy::fallback;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
@@ -38,11 +39,15 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
     let _awake = ctx.on_air.clock().now();
     // Not the view's, which is older: a mount that a source or listener was let in to must not look deleted.
     let (now, catalog) = (Instant::now(), ctx.raft.catalog());
-    let hold = ctx.view.now().settings.hold;
+    let settings = ctx.view.now().settings.clone();
     let mut is_news = false;
     for live in ctx.on_air.all() {
         let name = live.name();
         let known = live.is_in(&catalog);
+        let hold = catalog
+            .mounts
+            .get(name)
+            .map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings));
         let idle = live.listeners() == 0
             && live.source().is_none()
             && live.silent_for().is_none_or(|silent| silent > hold + IDLE_MAX)

@@ -30,6 +30,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const SILENT_LOOK_EVERY: Duration = Duration::from_secs(1);
 /// By then all who came before the source left have been counted.
 const UNHEARD_HOLD: Duration = Duration::from_secs(3);
+/// A source that is there may pause between its frames for so long, however short the hold is: Icecast's own default.
+const SOURCE_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// A reader of a mount's log, which does not keep it: a log that nobody else wants is forgotten, and this ends.
 pub(crate) struct LogTap {
@@ -69,9 +71,9 @@ impl LogTap {
     /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.
     fn is_held(&self, silent: Duration) -> bool {
         let catalog = &self.view.now().catalog;
-        let will_go_on = catalog.origins.contains_key(&self.name)
-            || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
-        self.hold().is_some_and(|hold| silent < hold)
+        let has_source = catalog.origins.contains_key(&self.name);
+        let will_go_on = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
+        self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
             && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
     }
 
@@ -175,7 +177,7 @@ impl Tap for LogTap {
 mod tests {
     use autoradio_machine::Catalog;
     use autoradio_media::{EpochStart, Frame};
-    use autoradio_policy::fixture;
+    use autoradio_policy::{ClusterView, fixture};
 
     use super::*;
 
@@ -201,6 +203,21 @@ mod tests {
         append(&live, 3, 0x94);
         assert_eq!(tap.read(&live), Some(Next::NewType));
         assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
+    }
+
+    #[test]
+    fn without_a_hold_a_source_may_still_pause_between_its_frames() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
+        let live = on_air.open(&name, &Catalog::default());
+        let is_held = |view: &ClusterView, silent_s| {
+            let (_pictures, view) = ViewHandle::channel(view.clone());
+            LogTap::new(&live, view, on_air.clone()).is_held(Duration::from_secs(silent_s))
+        };
+        let mut view = fixture::view();
+        Arc::make_mut(view.catalog.mounts.get_mut(&name).unwrap()).hold_ms = Some(0);
+        assert!(is_held(&view, 1) && !is_held(&view, 10));
+        view.catalog.origins.remove(&name);
+        assert!(!is_held(&view, 1));
     }
 
     /// The local Icecast's feed held the log of every mount for good: stations that had gone stayed in the status.

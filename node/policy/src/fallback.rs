@@ -1,13 +1,14 @@
 //! What is heard of a mount while no source sends, and which node sees to it.
 
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, iter::successors, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Fallback, Mount, MountName, NodeId};
+use autoradio_machine::{Catalog, Fallback, Mount, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
     fitness::{fitness, is_alive},
     seeded_hash::{hash, mix},
+    settings::ClusterSettings,
     task_assignment,
 };
 
@@ -26,14 +27,25 @@ pub fn after(mount: &Mount) -> Duration {
     mount.fallback_after_ms.map_or(AFTER, |ms| Duration::from_millis(ms.into()))
 }
 
-/// How long the mount's listeners are held without sound, at any port: its hold time, and until its fallback must have begun.
+/// How long the mount's listeners are held without sound, at any port: its hold time, and until its fallback must have begun. One
+/// that is transcoded falls silent with its source, and waits for that one's fallback too; without a hold time of its own, also as long.
 /// `None` where there is no such mount.
 #[must_use]
 pub fn hold(view: &ClusterView, mount: &MountName) -> Option<Duration> {
+    let mounts = &view.catalog.mounts;
+    mounts.get(mount).map(|mount| hold_of(mount, mounts, &view.settings))
+}
+
+/// [`hold`] of one of these mounts, with these settings of the cluster.
+#[must_use]
+pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, settings: &ClusterSettings) -> Duration {
     /// A fallback needs a moment to begin, also at another node.
     const MARGIN: Duration = Duration::from_secs(10);
-    let with_fallback = view.catalog.mounts.get(mount).filter(|mount| !mount.fallback.is_empty());
-    Some(view.hold(mount)?.max(with_fallback.map_or(Duration::ZERO, |mount| after(mount) + MARGIN)))
+    let own = |mount: &Mount| mount.hold_ms.map(|ms| Duration::from_millis(ms.into()));
+    let chain =
+        || successors(Some(mount), |mount| Some(&**mounts.get(&mount.transcode.as_ref()?.source)?)).take(CHAIN_MAX);
+    let hold = own(mount).unwrap_or_else(|| chain().filter_map(own).fold(settings.hold, Ord::max));
+    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| after(mount) + MARGIN).fold(hold, Ord::max)
 }
 
 /// This node's turn to stand in: 0 for the first; the others wait a little longer each. `None` where it is no member that lives.
@@ -101,7 +113,7 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
 /// Whether a mount is transcoded from the other one, if only by way of others.
 fn is_made_of(catalog: &Catalog, mount: &MountName, other: &MountName) -> bool {
     let source = |mount: &MountName| Some(&catalog.mounts.get(mount)?.transcode.as_ref()?.source);
-    std::iter::successors(source(mount), |mount| source(mount)).take(CHAIN_MAX).any(|source| source == other)
+    successors(source(mount), |mount| source(mount)).take(CHAIN_MAX).any(|source| source == other)
 }
 
 /// What a mount is heard in, as the node says that has its source.
@@ -121,6 +133,8 @@ fn without_bit_rate(codec: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_machine::{Codec, Transcode};
+
     use super::*;
     use crate::example::{Example, name};
 
@@ -148,6 +162,19 @@ mod tests {
         assert_eq!(held_s(&it), Some(55));
         it.mount("/a").fallback_after_ms = None;
         assert_eq!(held_s(&it), Some(30));
+    }
+
+    #[test]
+    fn a_transcoded_mounts_listeners_wait_for_its_source_as_that_ones_do() {
+        let mut it = Example::nodes(1);
+        let held_s = |it: &Example| hold(&it.view, &name("/low")).map(|hold| hold.as_secs());
+        it.mount("/low").transcode = Some(Transcode::new(name("/a"), Codec::Mp3));
+        it.mount("/a").hold_ms = Some(600_000);
+        assert_eq!(held_s(&it), Some(600));
+        it.mount("/low").hold_ms = Some(5_000);
+        assert_eq!(held_s(&it), Some(5));
+        (it.mount("/a").fallback, it.mount("/a").fallback_after_ms) = (vec![Fallback::Silence], Some(45_000));
+        assert_eq!(held_s(&it), Some(55));
     }
 
     /// One link was broken, and a station that all others heard was chopped into pieces.

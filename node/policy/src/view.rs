@@ -1,6 +1,6 @@
 //! The cluster as one immutable picture, for every decision.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{Catalog, MountName, NodeId};
 use serde::{Deserialize, Serialize};
@@ -37,13 +37,6 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// How long the mount's listeners are held without a source; `None` where there is no such mount.
-    #[must_use]
-    pub fn hold(&self, mount: &MountName) -> Option<Duration> {
-        let own = self.catalog.mounts.get(mount)?.hold_ms;
-        Some(own.map_or(self.settings.hold, |ms| Duration::from_millis(ms.into())))
-    }
-
     /// Why the mount's last source was refused, if that was lately.
     #[must_use]
     pub fn refused(&self, mount: &MountName) -> Option<&String> {

@@ -7,6 +7,7 @@ mod reconciler;
 mod render;
 mod renditions;
 mod stand_in;
+mod vacancy;
 
 use crate::origin::Claims;
 

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_machine::{Mount, MountName, SharedMap};
 use autoradio_policy::{
-    ClusterView,
+    ClusterView, fallback,
     icecast_xml::{Dialect, IcecastConfig, icecast_xml, relayed, with_inlets},
     settings::ClusterSettings,
 };
@@ -53,6 +53,13 @@ impl Wanted {
         }
         changed || self.bitrates_bits_per_s.len() > measured
     }
+
+    /// Icecast has one for all mounts, and drops their listeners with a source that says nothing for so long.
+    fn source_timeout_s(&self) -> u32 {
+        let holds = self.mounts.values().map(|mount| fallback::hold_of(mount, &self.mounts, &self.settings));
+        let longest = holds.fold(self.settings.hold, Ord::max);
+        u32::try_from(longest.as_secs().saturating_add(HOLD_MARGIN_S)).unwrap_or(u32::MAX)
+    }
 }
 
 /// Writes the configuration, and anew whenever another one is wanted; for ever.
@@ -76,8 +83,6 @@ pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wante
 
 pub(super) fn configuration(config: &Config, share: &str, target: &Target, wanted: &Wanted) -> String {
     let (secrets, host) = (&target.secrets, wanted.settings.domain().unwrap_or(&config.name));
-    let holds = wanted.mounts.values().filter_map(|mount| mount.hold_ms).map(|ms| u64::from(ms) / 1_000);
-    let hold_s = holds.chain([wanted.settings.hold.as_secs()]).max().unwrap_or_default();
     let listen = config.icecast_listen;
     let settings = IcecastConfig {
         hostname: host.to_owned(),
@@ -92,7 +97,7 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, wante
         admin_password: secrets.admin.reveal().to_owned(),
         relay_password: secrets.relay.reveal().to_owned(),
         max_clients: config.max_clients.saturating_add(SPARE_CLIENTS),
-        source_timeout_s: u32::try_from(hold_s.saturating_add(HOLD_MARGIN_S)).unwrap_or(u32::MAX),
+        source_timeout_s: wanted.source_timeout_s(),
         front: config.http_listen.first().map(|front| reachable(*front)),
         base_dir: share.to_owned(),
         // Its own folder, which is its working directory.
@@ -101,4 +106,24 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, wante
         admin_root: format!("{share}/admin"),
     };
     icecast_xml(&settings, &wanted.mounts, &wanted.bitrates_bits_per_s, &wanted.relays)
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Fallback;
+
+    use super::*;
+
+    #[test]
+    fn icecast_bears_a_silent_feed_until_the_latest_fallback_has_begun() {
+        let timeout_s = |mount: Mount| {
+            let mut wanted = Wanted::default();
+            wanted.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
+            wanted.source_timeout_s()
+        };
+        let late = Mount { fallback_after_ms: Some(60_000), ..Mount::default() };
+        assert_eq!(timeout_s(late.clone()), 45, "there is no fallback to wait for");
+        assert_eq!(timeout_s(Mount { fallback: vec![Fallback::Silence], ..late }), 85);
+        assert_eq!(timeout_s(Mount { hold_ms: Some(600_000), ..Mount::default() }), 615);
+    }
 }

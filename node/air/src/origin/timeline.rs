@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use autoradio_media::{FLICKS_PER_S, hls::Segmenter};
+use autoradio_policy::fallback;
 
 use crate::{context::Context, onair::LiveMount};
 
 /// 2026-01-01, from which timelines count: the numbers of segments fit the 31 bits of the oldest players for 270 years.
 const YEAR_ONE_S: u64 = 1_767_225_600;
-/// As long as players' buffers last, and as a fallback may take to begin.
+/// As long as players' buffers last.
 const OFF_AIR_MIN: Duration = Duration::from_secs(15);
 
 /// For the frames that follow what the log has. A new timeline begins by the clock, so that no segment's number comes twice; that of a
@@ -23,7 +24,7 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
     // Players that waited have been refused by then. Until then they go on as if no time had passed.
     let was_off_air = live
         .silent_for()
-        .zip(ctx.view.now().hold(live.name()))
+        .zip(fallback::hold(&ctx.view.now(), live.name()))
         .is_some_and(|(silent, hold)| silent > hold.max(OFF_AIR_MIN));
     live.with_log(|log| Segmenter::new(log, content_type, start_s, was_off_air))
 }
