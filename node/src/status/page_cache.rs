@@ -62,7 +62,11 @@ mod tests {
             async move { shared.get(move || made.fetch_add(1, Ordering::Relaxed)).await }
         };
         // It is being made when its only asker goes away.
-        assert_eq!(ask().now_or_never(), None);
+        let (go_on, held) = std::sync::mpsc::channel();
+        let slow = made.clone();
+        let first = shared.get(move || held.recv().map(|()| slow.fetch_add(1, Ordering::Relaxed)).unwrap());
+        assert_eq!(first.now_or_never(), None);
+        go_on.send(()).unwrap();
         let all = join_all((0..50).map(|_| ask())).await;
         assert_eq!((all, made.load(Ordering::Relaxed)), (vec![Some(0); 50], 1));
         // One that is a second old is made anew.

@@ -9,6 +9,7 @@ use std::{
 };
 
 use faulty_disk::Dice;
+use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use crate::{
@@ -44,19 +45,24 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A turned bit of a file that says something there (most of sled's is empty), and how a node fares with it.
-async fn turn(source: PathBuf, seed: u64) -> Result<&'static str, String> {
+/// A copy with a turned bit in a byte that says something (most of sled's files is empty), and where that is.
+fn rotten_copy(source: &Path, seed: u64) -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
-    copy(&source, dir.path());
+    copy(source, dir.path());
     let (mut all, mut dice) = (Vec::new(), Dice::new(seed));
     files(&dir.path().join("1"), &mut all);
     let path = &all[dice.below(all.len())];
     let mut bytes = fs::read(path).unwrap();
-    let said: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
-    let at = said[dice.below(said.len())];
+    let at = std::iter::repeat_with(|| dice.below(bytes.len())).find(|at| bytes[*at] != 0).unwrap();
     bytes[at] ^= 1 << dice.below(8);
     fs::write(path, bytes).unwrap();
-    let what = format!("{} at {at}", path.display());
+    (dir, format!("{} at {at}", path.display()))
+}
+
+/// How a node fares with a turned bit.
+async fn turn(source: PathBuf, seed: u64) -> Result<&'static str, String> {
+    // Not on the threads that the other nodes need to close in time.
+    let (dir, what) = tokio::task::spawn_blocking(move || rotten_copy(&source, seed)).await.unwrap();
     judge(dir.path(), Some(WRITES), PATIENCE).await.map_err(|wrong| format!("{what}: {wrong}"))
 }
 
@@ -73,7 +79,7 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     let (mut turns, mut next) = (JoinSet::new(), 0);
     let (mut tally, mut wrong) = (std::collections::BTreeMap::<_, u32>::new(), Vec::new());
     loop {
-        while turns.len() < 8 && next < count {
+        while turns.len() < 4 && next < count {
             turns.spawn(turn(source.path().to_owned(), seed * 1_000_003 + next));
             next += 1;
         }
