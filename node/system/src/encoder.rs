@@ -49,17 +49,30 @@ impl Encoding {
         }
     }
 
-    /// What ffmpeg is told to make it.
+    /// What ffmpeg is told to make it. Nobody listens for beauty: where an encoder can take less pains over the same frames, it does.
     #[must_use]
     pub fn ffmpeg(self) -> &'static [&'static str] {
         match self {
             Self::Mp3 => {
                 &["-c:a", "libmp3lame", "-b:a", "128k", "-write_xing", "0", "-id3v2_version", "0", "-f", "mp3"]
             }
-            Self::Aac => &["-c:a", "aac", "-b:a", "96k", "-f", "adts"],
+            Self::Aac => &["-c:a", "aac", "-aac_coder", "fast", "-b:a", "96k", "-f", "adts"],
             Self::Vorbis => &["-c:a", "libvorbis", "-b:a", "96k", "-page_duration", "100000", "-f", "ogg"],
-            Self::Opus => &["-c:a", "libopus", "-b:a", "64k", "-page_duration", "100000", "-f", "ogg"],
-            Self::WebM => &["-c:a", "libopus", "-b:a", "64k", "-cluster_time_limit", "500", "-f", "webm"],
+            Self::Opus => {
+                &["-c:a", "libopus", "-compression_level", "3", "-b:a", "64k", "-page_duration", "100000", "-f", "ogg"]
+            }
+            Self::WebM => &[
+                "-c:a",
+                "libopus",
+                "-compression_level",
+                "3",
+                "-b:a",
+                "64k",
+                "-cluster_time_limit",
+                "500",
+                "-f",
+                "webm",
+            ],
         }
     }
 

@@ -51,10 +51,16 @@ impl Recording {
 
     /// Waits for `more` further bytes.
     pub fn wait_more(&self, more: u64, limit: Duration) {
-        let want = self.len() + more;
-        wait_until(&format!("{more} further bytes in {}", self.path.display()), limit, || {
-            (self.len() >= want).then_some(())
-        });
+        Self::wait_more_of_each([self], more, limit);
+    }
+
+    /// Waits for `more` further bytes in each, all counted from now.
+    pub fn wait_more_of_each<'a>(listeners: impl IntoIterator<Item = &'a Self>, more: u64, limit: Duration) {
+        let wants: Vec<_> = listeners.into_iter().map(|listener| (listener, listener.len() + more)).collect();
+        for (listener, want) in wants {
+            let what = format!("{more} further bytes in {}", listener.path.display());
+            wait_until(&what, limit, || (listener.len() >= want).then_some(()));
+        }
     }
 
     /// Ends it; the file with the whole frames that came, for decoders.

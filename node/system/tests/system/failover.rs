@@ -24,7 +24,7 @@ fn packets_by_name(encoding: Encoding) {
     wait_until("on air at host1", Duration::from_secs(10), || (cluster.origin(3, "/live")? == "host1").then_some(()));
     let mut listeners = [2, 3]
         .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    listeners.iter().for_each(|l| l.wait_more(60_000, Duration::from_secs(20)));
+    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
 
     cluster.kill(1);
     let killed = Instant::now();
@@ -34,7 +34,7 @@ fn packets_by_name(encoding: Encoding) {
     let took = killed.elapsed();
     println!("{encoding:?}: the lease changed hands {took:?} after the kill");
     assert!(took < LEASE_LIMIT, "{took:?}");
-    listeners.iter().for_each(|l| l.wait_more(60_000, Duration::from_secs(20)));
+    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
     assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
 
     let sent = packets(&file);
@@ -70,14 +70,14 @@ fn decoders_notice_nothing(encoding: Encoding) {
     wait_until("on air at host1", Duration::from_secs(10), || (cluster.origin(3, "/live")? == "host1").then_some(()));
     let mut listeners = [2, 3]
         .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    listeners.iter().for_each(|l| l.wait_more(40_000, Duration::from_secs(15)));
+    Recording::wait_more_of_each(&listeners, 40_000, Duration::from_secs(15));
     cluster.kill(1);
     let killed = Instant::now();
     wait_until("the lease changes hands", Duration::from_secs(8), || {
         (cluster.origin(3, "/live")? == "host2").then_some(())
     });
     println!("{encoding:?}: a new ffmpeg was on air {:?} after the kill", killed.elapsed());
-    listeners.iter().for_each(|l| l.wait_more(60_000, Duration::from_secs(20)));
+    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
     assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
     for listener in listeners {
         let path = listener.finish(encoding);

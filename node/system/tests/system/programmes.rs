@@ -74,14 +74,15 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
             (*encoding, Recording::start(&cluster.testbed, &name, Host::Node(3), &live.mount))
         })
         .collect();
-    listeners.iter().for_each(|(_, listener)| listener.wait_more(30_000, Duration::from_secs(20)));
+    let hear = |bytes| Recording::wait_more_of_each(listeners.iter().map(|(_, it)| it), bytes, Duration::from_secs(20));
+    hear(30_000);
     for _ in 0..times {
         sources.into_iter().for_each(Tone::end);
         mounts.iter().for_each(|(_, live, other, _)| wait_heard(&cluster, &live.mount, Some(&other.mount)));
-        listeners.iter().for_each(|(_, listener)| listener.wait_more(24_000, Duration::from_secs(20)));
+        hear(24_000);
         sources = start();
         mounts.iter().for_each(|(_, live, ..)| wait_heard(&cluster, &live.mount, None));
-        listeners.iter().for_each(|(_, listener)| listener.wait_more(24_000, Duration::from_secs(20)));
+        hear(24_000);
     }
     assert!(listeners.iter_mut().all(|(_, listener)| listener.connected()), "nobody is disconnected");
     for (encoding, listener) in listeners {

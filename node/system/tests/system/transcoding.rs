@@ -19,10 +19,10 @@ const COUNTED: Duration = Duration::from_secs(4);
 fn transcoders(cluster: &Cluster) -> Vec<usize> {
     let folders: Vec<PathBuf> = (1..=3).map(|n| cluster.data_dir(n).join("liquidsoap")).collect();
     let node_of = |process: &Path| {
+        let folder = fs::read_link(process.join("cwd")).ok()?;
+        let node = folders.iter().position(|own| folder.as_os_str() == own.as_os_str())? + 1;
         let line = fs::read(process.join("cmdline")).ok()?;
-        let is_one = line.split(|byte| *byte == 0).any(|word| word == b"--no-stdlib");
-        let folder = fs::read_link(process.join("cwd")).ok().filter(|_| is_one)?;
-        Some(folders.iter().position(|own| folder == *own)? + 1)
+        line.split(|byte| *byte == 0).any(|word| word == b"--no-stdlib").then_some(node)
     };
     let processes = fs::read_dir("/proc").expect("proc(5)").flatten();
     processes.filter_map(|process| node_of(&process.path())).collect()
