@@ -222,4 +222,14 @@ mod tests {
         on_air.remove(&former);
         assert!(on_air.get(&name).is_some());
     }
+
+    /// All other tests count on it, and `scripts/test` has it by a flag of its own.
+    #[test]
+    #[cfg_attr(not(any(debug_assertions, tokio_unstable)), ignore = "a release does not look")]
+    #[should_panic(expected = "cycle")]
+    fn locks_that_are_taken_in_two_orders_are_seen() {
+        let (one, other) = (RwLock::new(()), RwLock::new(()));
+        drop((one.write(), other.write()));
+        drop((other.write(), one.write()));
+    }
 }
