@@ -17,7 +17,8 @@ fn heard(name: &str, encoding: Encoding, start: impl FnOnce(&Testbed, &Credentia
     let cluster = Cluster::up(1);
     let credentials = cluster.create_mount(1, &format!("/{name}.{}", encoding.ending()));
     let mut encoder = start(&cluster.testbed, &credentials);
-    wait_until(&format!("{name} is on air"), Duration::from_secs(20), || cluster.origin(1, &credentials.mount));
+    // liquidsoap computes for seconds before it connects.
+    wait_until(&format!("{name} is on air"), Duration::from_secs(60), || cluster.origin(1, &credentials.mount));
     let file = format!("{name}.{}", encoding.ending());
     let recording = Recording::start(&cluster.testbed, &file, NODE, &credentials.mount);
     recording.wait_more(40_000, Duration::from_secs(25));
