@@ -18,7 +18,8 @@ fn heard(name: &str, encoding: Encoding, start: impl FnOnce(&Testbed, &Credentia
     let credentials = cluster.create_mount(1, &format!("/{name}.{}", encoding.ending()));
     let mut encoder = start(&cluster.testbed, &credentials);
     // liquidsoap computes for seconds before it connects.
-    wait_until(&format!("{name} is on air"), Duration::from_secs(60), || cluster.origin(1, &credentials.mount));
+    let limit = Duration::from_secs(if name == "liquidsoap" { 60 } else { 20 });
+    wait_until(&format!("{name} is on air"), limit, || cluster.origin(1, &credentials.mount));
     let file = format!("{name}.{}", encoding.ending());
     let recording = Recording::start(&cluster.testbed, &file, NODE, &credentials.mount);
     recording.wait_more(40_000, Duration::from_secs(25));
