@@ -5,6 +5,7 @@
 //! lost, counted, and the count is written in its place. (`tracing-appender` does as much, but writes to such a terminal
 //! itself when the process ends.)
 
+mod filter;
 mod json;
 
 use std::{
@@ -21,49 +22,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tracing::level_filters::STATIC_MAX_LEVEL;
-use tracing_subscriber::{EnvFilter, filter::LevelFilter, fmt::MakeWriter};
+use tracing_subscriber::{fmt::MakeWriter, layer::SubscriberExt, util::SubscriberInitExt};
 
 use crate::config::args::{LogFormat, Options};
-
-/// What other people's crates say matters when it goes wrong.
-const QUIET: &str = "h2=warn,hyper=warn,tonic=warn,tower=warn";
-
-/// openraft says several times a second that a node cannot be reached. What an administrator needs of it this crate says
-/// itself, once ([`autoradio_policy::chronicle`]); the library is heard by who looks for a fault.
-fn openraft(level: &str) -> &'static str {
-    match level.to_ascii_lowercase().as_str() {
-        "debug" => "openraft=warn",
-        "trace" => "openraft=debug",
-        _ => "openraft=off",
-    }
-}
-
-/// The filter for `--log-level`; what it says of a module goes before what stands here. What it says nothing of is as usual: without
-/// that, a word that is no level leaves a log with nothing in it.
-fn filter(level: &str) -> String {
-    format!("{QUIET},{},info,{level}", openraft(level))
-}
-
-/// The filter with no level beyond `most`, which is what was compiled in: asked for more, the library prints advice for programmers.
-fn at_most(filter: &str, most: LevelFilter) -> String {
-    let capped = |word: &str| {
-        // A module's name alone means all that it says.
-        if !no_levels(word).is_empty() {
-            return format!("{word}={most}");
-        }
-        let (module, level) = word.split_at(word.rfind('=').map_or(0, |at| at + 1));
-        let is_beyond = level.trim().parse::<LevelFilter>().is_ok_and(|level| level > most);
-        if is_beyond { format!("{module}{most}") } else { word.to_owned() }
-    };
-    filter.split(',').map(capped).collect::<Vec<_>>().join(",")
-}
-
-/// Words of `--log-level` that are neither a level nor one for a module.
-fn no_levels(level: &str) -> Vec<&str> {
-    let words = level.split(',').map(str::trim).filter(|word| !word.is_empty() && !word.contains('='));
-    words.filter(|word| word.parse::<LevelFilter>().is_err()).collect()
-}
 
 /// Lines that wait to be written: a node in trouble writes some hundred a second. At most some megabytes.
 const LINES_MAX: usize = 8_192;
@@ -240,16 +201,17 @@ pub fn start(options: &Options) -> io::Result<()> {
     let _first = OUTPUT.set(Lines::of("output", Form::Text, io::stdout().as_fd())?);
     let _first = ERRORS.set(errors.clone());
     std::panic::set_hook(Box::new(panicked));
-    let filter = EnvFilter::new(at_most(&filter(&options.log_level), STATIC_MAX_LEVEL));
-    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(errors);
+    let (filter, no_levels) = filter::filter(&options.log_level);
+    let (log, lines) =
+        (tracing_subscriber::registry().with(filter), tracing_subscriber::fmt::layer().with_writer(errors));
     // Colours only where somebody looks at them.
     let lines = lines.with_ansi(io::stderr().is_terminal());
     match options.log_format {
-        LogFormat::Text if !autoradio_process::socket_unit::is_expected() => lines.init(),
-        LogFormat::Text | LogFormat::Journal => lines.without_time().with_ansi(false).init(),
-        LogFormat::Json => lines.with_ansi(false).event_format(json::Objects).init(),
+        LogFormat::Text if !autoradio_process::socket_unit::is_expected() => log.with(lines).init(),
+        LogFormat::Text | LogFormat::Journal => log.with(lines.without_time().with_ansi(false)).init(),
+        LogFormat::Json => log.with(lines.with_ansi(false).event_format(json::Objects)).init(),
     }
-    for word in no_levels(&options.log_level) {
+    for word in no_levels {
         tracing::warn!("--log-level {word:?} is no level: there are error, warn, info, debug, trace, and MODULE=LEVEL");
     }
     Ok(())
@@ -358,33 +320,5 @@ mod tests {
         let said = |at: usize| all[at]["message"].as_str().unwrap();
         assert_eq!((all.len(), said(1)), (3, "the disk \"failed\"\n"));
         assert!(said(0).starts_with("7 lines were lost") && said(2).starts_with("a line was cut: {"), "{all:?}");
-    }
-
-    #[test]
-    fn openraft_is_heard_by_who_looks_for_a_fault() {
-        assert!(filter("info").contains("openraft=off") && filter("autoradio_node=debug").contains("openraft=off"));
-        assert!(filter("Debug").contains("openraft=warn"));
-        // The last one counts.
-        assert!(filter("info,openraft=info").ends_with("openraft=info"));
-    }
-
-    #[test]
-    fn no_more_is_asked_for_than_was_compiled_in() {
-        let asked = "warn,TRACE,h2=trace,backtrace=info,tonic";
-        assert_eq!(at_most(asked, LevelFilter::DEBUG), "warn,debug,h2=debug,backtrace=info,tonic=debug");
-        assert_eq!(at_most(asked, LevelFilter::TRACE), "warn,TRACE,h2=trace,backtrace=info,tonic=trace");
-    }
-
-    /// `AUTORADIO_LOG_LEVEL=warning` left a log without a line, errors included.
-    #[test]
-    fn a_word_that_is_no_level_is_told_and_costs_nothing() {
-        assert_eq!(no_levels("warning, debug,h2=info,off"), ["warning"]);
-        for (level, is_info, is_warn) in [("warning", true, true), ("warn", false, true), ("h2=debug", true, true)] {
-            let subscriber = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(filter(level))).finish();
-            let said = tracing::subscriber::with_default(subscriber, || {
-                (tracing::enabled!(tracing::Level::INFO), tracing::enabled!(tracing::Level::WARN))
-            });
-            assert_eq!(said, (is_info, is_warn), "{level}");
-        }
     }
 }
