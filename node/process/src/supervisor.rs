@@ -23,6 +23,17 @@ const AGAIN: (Duration, Duration) = (Duration::from_millis(100), Duration::from_
 /// What a task does, with what is its own.
 pub type Work<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
+/// A task with what is its own, whatever that is: so the loop around it, and tokio's, are compiled once and not for each of fifty.
+trait Task: Send {
+    fn begin(&mut self, stop: CancellationToken) -> Work<'_>;
+}
+
+impl<T: Send, F: for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send> Task for (T, F) {
+    fn begin(&mut self, stop: CancellationToken) -> Work<'_> {
+        (self.1)(&mut self.0, stop)
+    }
+}
+
 /// Owns such tasks. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Lasting {
@@ -51,7 +62,7 @@ impl Lasting {
         own: T,
         run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send + 'static,
     ) {
-        self.tasks.spawn(self.clone().run(what, own, run, false));
+        self.spawn(what, Box::new((own, run)), false);
     }
 
     /// The same for a task that has an end of its own.
@@ -61,20 +72,18 @@ impl Lasting {
         own: T,
         run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send + 'static,
     ) {
-        self.tasks.spawn(self.clone().run(what, own, run, true));
+        self.spawn(what, Box::new((own, run)), true);
     }
 
-    async fn run<T>(
-        self,
-        what: &'static str,
-        mut own: T,
-        mut run: impl for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a>,
-        may_end: bool,
-    ) {
+    fn spawn(&self, what: &'static str, task: Box<dyn Task>, may_end: bool) {
+        self.tasks.spawn(self.clone().run(what, task, may_end));
+    }
+
+    async fn run(self, what: &'static str, mut task: Box<dyn Task>, may_end: bool) {
         let mut backoff = Backoff::new(AGAIN.0, AGAIN.1);
         loop {
             let began = Instant::now();
-            let work = async { run(&mut own, self.stop.clone()).await };
+            let work = async { task.begin(self.stop.clone()).await };
             // What was half done when it panicked is the task's own: it looks at the world anew.
             let ended = AssertUnwindSafe(work).catch_unwind().await;
             if self.stop.is_cancelled() || (may_end && ended.is_ok()) {
