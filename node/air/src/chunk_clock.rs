@@ -44,13 +44,12 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
     for live in ctx.on_air.all() {
         let name = live.name();
         let known = live.is_in(&catalog);
-        let hold = catalog
-            .mounts
-            .get(name)
-            .map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings));
+        let hold = || {
+            catalog.mounts.get(name).map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings))
+        };
         let idle = live.listeners() == 0
             && live.source().is_none()
-            && live.silent_for().is_none_or(|silent| silent > hold + IDLE_MAX)
+            && live.silent_for().is_none_or(|silent| silent > hold() + IDLE_MAX)
             // Of another node's: whoever copies it has it.
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
         if !known {
