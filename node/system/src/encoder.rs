@@ -53,9 +53,20 @@ impl Encoding {
     #[must_use]
     pub fn ffmpeg(self) -> &'static [&'static str] {
         match self {
-            Self::Mp3 => {
-                &["-c:a", "libmp3lame", "-b:a", "128k", "-write_xing", "0", "-id3v2_version", "0", "-f", "mp3"]
-            }
+            Self::Mp3 => &[
+                "-c:a",
+                "libmp3lame",
+                "-compression_level",
+                "9",
+                "-b:a",
+                "128k",
+                "-write_xing",
+                "0",
+                "-id3v2_version",
+                "0",
+                "-f",
+                "mp3",
+            ],
             Self::Aac => &["-c:a", "aac", "-aac_coder", "fast", "-b:a", "96k", "-f", "adts"],
             Self::Vorbis => &["-c:a", "libvorbis", "-b:a", "96k", "-page_duration", "100000", "-f", "ogg"],
             Self::Opus => {

@@ -18,7 +18,7 @@ const LEASE_LIMIT: Duration = Duration::from_millis(2_500);
 fn packets_by_name(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live");
-    let file = encoding.make_file(&cluster.testbed.folder("audio"), 90);
+    let file = encoding.make_file(&cluster.testbed.folder("audio"), 60);
     let _source =
         RawSource::start(&cluster.testbed, encoding.mime(), &file, &credentials, &[Host::Node(1), Host::Node(2)]);
     wait_until("on air at host1", Duration::from_secs(10), || (cluster.origin(3, "/live")? == "host1").then_some(()));

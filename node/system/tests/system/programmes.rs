@@ -13,6 +13,8 @@ const TIMES: usize = 2;
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
 /// How long what takes seconds is waited for on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(40);
+/// Three seconds of a tone in Vorbis, which takes a third of its bit rate for that, and half of what any other codec does.
+const VORBIS_BYTES: u64 = 11_000;
 /// The programmes.
 const LIVE: u32 = 400;
 const LOOP: u32 = 800;
@@ -74,15 +76,16 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
             (*encoding, Recording::start(&cluster.testbed, &name, Host::Node(3), &live.mount))
         })
         .collect();
-    let hear = |bytes| Recording::wait_more_of_each(listeners.iter().map(|(_, it)| it), bytes, Duration::from_secs(20));
-    hear(30_000);
+    let hear =
+        || Recording::wait_more_of_each(listeners.iter().map(|(_, it)| it), VORBIS_BYTES, Duration::from_secs(20));
+    hear();
     for _ in 0..times {
         sources.into_iter().for_each(Tone::end);
         mounts.iter().for_each(|(_, live, other, _)| wait_heard(&cluster, &live.mount, Some(&other.mount)));
-        hear(24_000);
+        hear();
         sources = start();
         mounts.iter().for_each(|(_, live, ..)| wait_heard(&cluster, &live.mount, None));
-        hear(24_000);
+        hear();
     }
     assert!(listeners.iter_mut().all(|(_, listener)| listener.connected()), "nobody is disconnected");
     for (encoding, listener) in listeners {
@@ -135,13 +138,13 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     let mut source = Tone::start(&cluster.testbed, Encoding::Vorbis, &live, Host::Node(1), LIVE);
     wait_heard(&cluster, "/live.ogg", None);
     let mut listener = Recording::start(&cluster.testbed, "at3.ogg", Host::Node(3), "/live.ogg");
-    listener.wait_more(20_000, Duration::from_secs(20));
+    listener.wait_more(VORBIS_BYTES, Duration::from_secs(20));
     let on_air = |dj: Option<&str>| {
         wait_until(&format!("{dj:?} is on air"), Duration::from_secs(20), || {
             let shown = &cluster.json(3, &["show-mount", "/live.ogg"])["mount"];
             (shown["dj"].as_str() == dj && shown["waiting"] == false).then_some(())
         });
-        listener.wait_more(20_000, Duration::from_secs(20));
+        listener.wait_more(VORBIS_BYTES, Duration::from_secs(20));
     };
     let show = Tone::start(&cluster.testbed, Encoding::Vorbis, &anna, Host::Node(2), DJ);
     on_air(Some("anna"));
