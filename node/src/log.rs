@@ -205,7 +205,7 @@ pub fn start(options: &Options) -> io::Result<()> {
     let (log, lines) =
         (tracing_subscriber::registry().with(filter), tracing_subscriber::fmt::layer().with_writer(errors));
     // Colours only where somebody looks at them.
-    let lines = lines.with_ansi(io::stderr().is_terminal());
+    let lines = lines.log_internal_errors(true).with_ansi(io::stderr().is_terminal());
     match options.log_format {
         LogFormat::Text if !autoradio_process::socket_unit::is_expected() => log.with(lines).init(),
         LogFormat::Text | LogFormat::Journal => log.with(lines.without_time().with_ansi(false)).init(),

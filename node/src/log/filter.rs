@@ -31,6 +31,8 @@ pub(super) fn filter(asked: &str) -> (Targets, Vec<&str>) {
     for word in asked.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         let (module, named) = word.split_once('=').map_or((None, word), |(module, named)| (Some(module.trim()), named));
         match (module, level(named)) {
+            // `RUST_LOG` may name spans and fields; a node has none.
+            _ if word.contains('[') => no_levels.push(word),
             (None, Some(level)) => targets = targets.with_default(level),
             (Some(module), Some(level)) => targets = targets.with_target(module, level),
             (None, None) => {
@@ -77,6 +79,7 @@ mod tests {
     #[test]
     fn a_word_that_is_no_level_is_told_and_costs_nothing() {
         assert_eq!(filter("warning, debug,h2=info,off,h2=loud,tonic=").1, ["warning", "h2=loud", "tonic="]);
+        assert_eq!(filter("h2[conn]=debug").1, ["h2[conn]=debug"]);
         for asked in ["warning", "h2=debug", "autoradio_air=loud", "autoradio_air=", ""] {
             assert_eq!(heard(asked, "autoradio_air"), Some(Level::INFO), "{asked}");
         }
