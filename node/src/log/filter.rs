@@ -80,6 +80,7 @@ mod tests {
     fn a_word_that_is_no_level_is_told_and_costs_nothing() {
         assert_eq!(filter("warning, debug,h2=info,off,h2=loud,tonic=").1, ["warning", "h2=loud", "tonic="]);
         assert_eq!(filter("h2[conn]=debug").1, ["h2[conn]=debug"]);
+        assert_eq!(heard("warn", "autoradio_air"), Some(Level::WARN));
         for asked in ["warning", "h2=debug", "autoradio_air=loud", "autoradio_air=", ""] {
             assert_eq!(heard(asked, "autoradio_air"), Some(Level::INFO), "{asked}");
         }
