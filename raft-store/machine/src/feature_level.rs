@@ -26,8 +26,10 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// Files as fallbacks: to a version before it, a mount that has one is no mount.
     pub const SECOND: Self = Self(2);
+    /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs.
+    pub const THIRD: Self = Self(3);
     /// What this version knows.
-    pub const KNOWN: Self = Self::SECOND;
+    pub const KNOWN: Self = Self::THIRD;
 
     /// The level after this one.
     #[must_use]
