@@ -1,8 +1,11 @@
-//! Consent to what cannot be taken back. Without it nothing of the kind is done: a terminal is asked at, an answer that comes
-//! through a pipe counts as what it says, and where nobody answers, `--yes` has to be given.
+//! Confirmation of commands that cannot be undone.
+//!
+//! A terminal gets a prompt, and an answer through a pipe counts. If there is neither, the command needs `--yes`, unless a
+//! release ran it without: scripts written for that release must keep working.
 
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
+    os::fd::AsFd,
     sync::mpsc,
     thread,
     time::Duration,
@@ -15,7 +18,7 @@ use crate::{
     files::FileCommand,
     members_and_backups::NodeCommand,
     ops::OpsCommand,
-    sanitize,
+    piped_answer, sanitize,
 };
 
 /// How long the question stands at a terminal.
@@ -23,6 +26,10 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 /// And where a program, or somebody behind one (`ssh host radioctl …`), may answer.
 const PIPE_PATIENCE: Duration = Duration::from_secs(30);
+
+/// How long a command that can run unconfirmed waits for an answer on an open pipe. Long enough for `echo n | ssh …`, and
+/// short enough for a script whose input stays open and empty.
+const OPTIONAL_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The longest answer that is read, in bytes.
 const ANSWER_BYTES_MAX: u64 = 1_024;
@@ -124,13 +131,29 @@ fn question(command: &Command) -> Option<Question> {
     Some(Question { what, text, yes: *yes })
 }
 
+/// Whether release `ff069e2` ran this command without a terminal and without `--yes`. No command is added here.
+fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::DeleteMount { .. }
+            | Command::ResetPassword { .. }
+            | Command::User { command: UserCommand::Delete { .. } | UserCommand::ResetPassword { .. } }
+            | Command::Node(NodeCommand::Remove { .. } | NodeCommand::Leave { .. })
+            | Command::Cluster { command: ClusterCommand::Secure { .. } }
+    )
+}
+
 /// Whether a command may be carried out.
 ///
 /// # Errors
-/// [`CliError::NotAgreed`], [`CliError::NobodyToAsk`].
+/// [`CliError::NotAgreed`], [`CliError::NobodyToAsk`], or [`CliError::File`] if standard input cannot be read.
 pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
     let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
+    let can_prompt = stdin && stderr;
+    if !yes && !can_prompt && runs_unconfirmed_in_scripts(command) {
+        return unless_declined(what);
+    }
     let answer = match (yes, stdin, stderr) {
         (true, ..) => None,
         (false, true, true) => ask(&text, PATIENCE)?,
@@ -138,7 +161,19 @@ pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
         (false, true, false) => None,
         (false, false, _) => ask(&text, PIPE_PATIENCE)?,
     };
-    decide(yes, stdin && stderr, answer.as_deref(), what)
+    decide(yes, can_prompt, answer.as_deref(), what)
+}
+
+/// Goes ahead unless standard input says no. There is no prompt: scripts may parse standard error, and cron mails it.
+fn unless_declined(what: String) -> Result<(), CliError> {
+    match piped_answer::take(io::stdin().as_fd(), OPTIONAL_ANSWER_TIMEOUT) {
+        Ok(Some(true) | None) => Ok(()),
+        Ok(Some(false)) => Err(CliError::NotAgreed(what)),
+        Err(error) => Err(CliError::File {
+            path: "standard input".into(),
+            reason: format!("cannot check for an answer: {error}; add --yes to run {what} without one"),
+        }),
+    }
 }
 
 /// Whether it is consented to, by whether `--yes` was given, whether there is a terminal to ask at, and the answer, if one came.
@@ -181,10 +216,9 @@ mod tests {
     use crate::{args::Args, exit::Exit};
 
     fn exit(yes: bool, terminal: bool, answer: Option<&str>) -> Exit {
-        decide(yes, terminal, answer, "delete-mount /a".into()).map_or_else(|error| error.exit(), |()| Exit::Ok)
+        decide(yes, terminal, answer, "source kick /a".into()).map_or_else(|error| error.exit(), |()| Exit::Ok)
     }
 
-    /// `echo n | radioctl delete-mount /a` deleted it.
     #[test]
     fn no_terminal_is_no_consent() {
         for terminal in [true, false] {
@@ -200,7 +234,7 @@ mod tests {
             assert_eq!(exit(false, true, nothing), Exit::Failed);
             assert_eq!(exit(false, false, nothing), Exit::Usage);
         }
-        assert!(CliError::NobodyToAsk("delete-mount /a".into()).to_string().contains("--yes"));
+        assert!(CliError::NobodyToAsk("source kick /a".into()).to_string().contains("--yes"));
     }
 
     #[test]

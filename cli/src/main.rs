@@ -21,6 +21,7 @@ mod mount_settings;
 mod near_words;
 mod ops;
 mod people;
+mod piped_answer;
 mod progress;
 mod render;
 mod route;
