@@ -111,7 +111,7 @@ finish() {
     local code=$? n
     set +e
     trap - ERR
-    if ((code)); then
+    if ((code && code != 77)); then
         for n in 1 2 3; do
             echo "--- host$n"
             on "$n" 'journalctl --no-pager --lines=30 --unit="autoradio-node.*"' || tail "$WORK/$n/console"

@@ -167,8 +167,10 @@ fn dig(server: SocketAddr, question: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs dig"]
 async fn dig_likes_the_answers() {
+    if !autoradio_skip::require_program("dig") {
+        return;
+    }
     let sockets = sockets::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
     let (address, server) = (sockets.address, server(watch::channel(Arc::new(view())).1));
     server.serve(sockets);

@@ -239,7 +239,7 @@ async fn the_audit_log_says_who_did_what_from_where() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unprivileged_user_is_refused_at_the_admin_socket() {
     if !rustix::process::geteuid().is_root() {
-        eprintln!("SKIPPED: only root can become somebody else");
+        autoradio_skip::skip("changing the user id needs root");
         return;
     }
     let station = Station::start().await;

@@ -17,7 +17,7 @@ const MIB: u64 = 1 << 20;
 const RESERVE_BYTES: u64 = 16 * MIB;
 const ROOMY_BYTES: u64 = 256 * MIB;
 
-/// Nodes with a disk each; `None`, said aloud, where there is no FUSE.
+/// Nodes with a disk each; `None` if the test is skipped for lack of FUSE.
 struct Disks {
     cluster: Cluster,
     disks: BTreeMap<NodeId, Disk>,
@@ -32,7 +32,7 @@ impl Disks {
 
     async fn with(voters: NodeId, adjust: fn(&mut Options)) -> Option<Self> {
         if let Some(why) = faulty_disk::missing() {
-            eprintln!("SKIPPED, nothing was tested: {why}");
+            autoradio_skip::skip(why);
             return None;
         }
         let mut cluster = Cluster::empty(5_000);

@@ -122,10 +122,10 @@ async fn look_at_all(
     (tally, wrong)
 }
 
-/// A life as its disk recorded it; `None`, said aloud, where there is no FUSE.
+/// A life as its disk recorded it; `None` if the test is skipped for lack of FUSE.
 async fn recorded_life(writes: u64) -> Option<History> {
     if let Some(why) = faulty_disk::missing() {
-        eprintln!("SKIPPED, nothing was tested: {why}");
+        autoradio_skip::skip(why);
         return None;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::recording(DISK_BYTES));

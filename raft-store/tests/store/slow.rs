@@ -27,7 +27,7 @@ fn on(mounted: &Mounted) -> Cluster {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn there_is_a_leader_though_each_sync_takes_a_second_and_a_half() {
     if let Some(why) = faulty_disk::missing() {
-        eprintln!("SKIPPED, nothing was tested: {why}");
+        autoradio_skip::skip(why);
         return;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::new(128 << 20));
@@ -50,7 +50,7 @@ async fn there_is_a_leader_though_each_sync_takes_a_second_and_a_half() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn elections_do_not_flap_on_slow_disks() {
     if let Some(why) = faulty_disk::missing() {
-        eprintln!("SKIPPED, nothing was tested: {why}");
+        autoradio_skip::skip(why);
         return;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::new(128 << 20));

@@ -108,8 +108,10 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs icecast2"]
 async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
+    if !autoradio_skip::require_program("icecast2") {
+        return;
+    }
     let address = StdListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     // 0700: the child's user cannot pass through it, and need not.
     let dir = tempfile::tempdir().unwrap();

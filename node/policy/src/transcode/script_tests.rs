@@ -74,29 +74,25 @@ proptest! {
 fn liquidsoap_takes_the_scripts() {
     let names = ["/a;shutdown()", "/${HOME}", "/(*", "/ü{1+1}", "/'|`id`", "/a&b=c,d"];
     let outputs = |codec| names.map(|name| (MountName::parse(name).unwrap(), made(codec)));
+    if !autoradio_skip::require_program("liquidsoap") {
+        return;
+    }
     for codec in Codec::ALL {
-        let Some(said) = checked(&script_of("/a'+b@c", BTreeMap::from(outputs(codec)))) else {
-            eprintln!("not asked: liquidsoap is not installed, or there is no user to run it as");
-            return;
-        };
-        assert_eq!(said, "", "{codec:?}");
+        assert_eq!(checked(&script_of("/a'+b@c", BTreeMap::from(outputs(codec)))), Ok(()), "{codec:?}");
     }
 }
 
 /// What liquidsoap finds wrong with a script.
-fn checked(script: &str) -> Option<String> {
-    let users = std::fs::read_to_string("/etc/passwd").ok()?;
-    let is_there = users.lines().any(|line| line.starts_with("liquidsoap:"));
+fn checked(script: &str) -> Result<(), String> {
     let is_root = std::fs::metadata("/proc/self").is_ok_and(|me| std::os::unix::fs::MetadataExt::uid(&me) == 0);
     let mut command = Command::new(if is_root { "setpriv" } else { "liquidsoap" });
     if is_root {
-        is_there.then_some(())?;
         command.args(["--reuid", "liquidsoap", "--regid", "liquidsoap", "--init-groups", "liquidsoap"]);
     }
     command.args(["--no-stdlib", "--check", "-"]).current_dir("/").stdin(Stdio::piped());
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().ok()?;
-    child.stdin.take()?.write_all(script.as_bytes()).ok()?;
-    let ended = child.wait_with_output().ok()?;
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("liquidsoap starts");
+    child.stdin.take().expect("it is piped").write_all(script.as_bytes()).expect("liquidsoap reads the script");
+    let ended = child.wait_with_output().expect("liquidsoap ends");
     let said = [ended.stdout, ended.stderr].concat();
-    Some(if ended.status.success() { String::new() } else { String::from_utf8_lossy(&said).into_owned() })
+    if ended.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&said).into_owned()) }
 }

@@ -12,7 +12,7 @@ use rustix::mount::{UnmountFlags, unmount};
 
 use crate::{Disk, fuse::Fuse};
 
-/// Why FUSE cannot be used here; `None` where it can. A test that skips says this aloud.
+/// Why FUSE cannot be used here; `None` where it can.
 #[must_use]
 pub fn missing() -> Option<String> {
     if let Err(error) = fs::File::options().read(true).write(true).open("/dev/fuse") {

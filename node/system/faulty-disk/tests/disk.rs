@@ -13,10 +13,10 @@ use faulty_disk::{Disk, Faults, Loss, Mounted, State, missing};
 const LIMIT: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 
-/// A disk and its mount; `None`, said aloud, where there is no FUSE.
+/// A disk and its mount; `None` if the test is skipped for lack of FUSE.
 fn mounted(disk: &Disk) -> Option<(tempfile::TempDir, Mounted)> {
     if let Some(why) = missing() {
-        eprintln!("SKIPPED, nothing was tested: {why}");
+        autoradio_skip::skip(why);
         return None;
     }
     let dir = tempfile::tempdir().expect("a temporary folder");
@@ -130,7 +130,7 @@ fn its_end_frees_whoever_waits_for_it() {
 #[test]
 fn its_time_limit_frees_whoever_waits_for_it() {
     if let Some(why) = missing() {
-        eprintln!("SKIPPED, nothing was tested: {why}");
+        autoradio_skip::skip(why);
         return;
     }
     let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::new(MIB));

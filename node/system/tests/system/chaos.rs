@@ -45,7 +45,7 @@ fn kinds(cluster: &mut Cluster) -> Vec<Kind> {
 }
 
 fn left_out(kind: Kind, reason: &str) {
-    println!("LEFT OUT, since this machine cannot do it: {}: {reason}", kind.name());
+    autoradio_skip::skip(format_args!("the fault {}: {reason}", kind.name()));
 }
 
 #[test]
