@@ -1,13 +1,13 @@
 //! Nodes on a testbed, as an administrator starts them.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use crate::{
     ask::told,
     clock::Clock,
     disk::Disk,
     testbed::{Host, Job, Testbed, program},
-    wait::wait_until,
+    wait::{TIMEOUT, wait_until},
 };
 
 /// A cluster on a testbed.
@@ -129,7 +129,7 @@ impl Cluster {
 
     /// Waits until node `n` counts so many voters.
     pub fn wait_voters(&self, n: usize, voters: usize) {
-        wait_until(&format!("{voters} voters"), Duration::from_secs(20), || {
+        wait_until(&format!("{voters} voters"), TIMEOUT, || {
             (self.status(n)["voters"].as_u64() == Some(voters as u64)).then_some(())
         });
     }
@@ -202,9 +202,7 @@ impl Cluster {
 
     /// Waits until a node wrote `text`.
     pub fn wait_log(&self, n: usize, text: &str) {
-        wait_until(&format!("{text:?} in node {n}'s log"), Duration::from_secs(30), || {
-            self.log(n).contains(text).then_some(())
-        });
+        wait_until(&format!("{text:?} in node {n}'s log"), TIMEOUT, || self.log(n).contains(text).then_some(()));
     }
 
     /// A running node's process.
@@ -231,7 +229,7 @@ impl Cluster {
 
     /// Waits until a node has ended; its exit code.
     pub fn wait_exit(&mut self, n: usize) -> i32 {
-        self.nodes[n - 1].take().expect("the node runs").wait_exit(Duration::from_secs(20))
+        self.nodes[n - 1].take().expect("the node runs").wait_exit(TIMEOUT)
     }
 
     /// `SIGSTOP`: a node that runs stands still, and does not know it.

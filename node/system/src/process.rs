@@ -17,9 +17,9 @@ pub fn open_files(pid: u32) -> usize {
     std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count)
 }
 
-/// Lets this thread, and all that it starts, go before the tests beside it: for who measures times that are promised on a quiet machine.
+/// Lets this thread, and all that it starts, go before the tests beside it: for tests whose nodes must keep their leader and leases.
 pub fn go_first() {
     if let Err(error) = rustix::process::setpriority_process(None, -15) {
-        println!("times are measured without a higher priority: {error}");
+        println!("the test runs without a higher priority: {error}");
     }
 }

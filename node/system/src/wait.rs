@@ -2,6 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+/// How long a test waits for something that must happen. It only ends a test that hangs, so it is generous even for a busy machine.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The shortest and the longest pause between two looks.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(250));
 

@@ -8,7 +8,7 @@ use std::{
 
 use crate::{
     testbed::{Host, Job, Testbed, program},
-    wait::wait_until,
+    wait::{TIMEOUT, wait_until},
 };
 
 /// A put so often.
@@ -34,7 +34,7 @@ impl Writer {
         line.extend(endpoints.iter().map(String::as_str));
         let log = testbed.folder("logs").join(LOG);
         let writer = Self { job: testbed.spawn(Host::Client, LOG, &line), log };
-        wait_until("a first write", Duration::from_secs(10), || writer.acknowledged().pop_first());
+        wait_until("a first write", TIMEOUT, || writer.acknowledged().pop_first());
         writer
     }
 
@@ -74,9 +74,7 @@ impl Writer {
     /// Waits until so many more writes are acknowledged.
     pub fn wait_more(&self, more: usize) {
         let want = self.acknowledged().len() + more;
-        wait_until(&format!("{more} more writes"), Duration::from_secs(20), || {
-            (self.acknowledged().len() >= want).then_some(())
-        });
+        wait_until(&format!("{more} more writes"), TIMEOUT, || (self.acknowledged().len() >= want).then_some(()));
     }
 
     /// Ends it; the keys of all writes that were acknowledged.

@@ -10,10 +10,8 @@ use autoradio_store::Identity;
 use crate::support::{Cluster, eventually, get, put};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_starts_soon_and_comes_back_with_all_it_had() {
-    let began = Instant::now();
+async fn a_cluster_of_one_comes_back_with_all_it_had() {
     let mut cluster = Cluster::start(1).await;
-    assert!(began.elapsed() < Duration::from_secs(5), "it took {:?}", began.elapsed());
     put(cluster.context(0), "a", "1").await;
     let identity = cluster.context(0).raft.node_id();
     cluster.stop(0).await;

@@ -1,7 +1,5 @@
 //! Past faults of etcd's auth: the state of auth differed between members, so that one carried out what another refused.
 
-use std::time::Duration;
-
 use autoradio_machine::{
     Asked, AuthCommand, AuthRefusal, Caller, Command, NodeId, Permission, PermissionKind, PutRequest, Refusal, Who,
 };
@@ -44,7 +42,7 @@ fn guard() -> Vec<AuthCommand> {
 async fn propose(cluster: &Cluster, command: &Command) -> Option<Refusal> {
     eventually("it is decided", || async {
         let leader = cluster.leader().await;
-        match cluster.node(leader).propose(command, Duration::from_secs(2)).await {
+        match cluster.node(leader).propose(command, PATIENCE).await {
             Ok(_) => Some(None),
             Err(ConsensusError::Refused(refusal)) => Some(Some(refusal)),
             Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum) => None,

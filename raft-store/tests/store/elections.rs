@@ -7,6 +7,7 @@ use autoradio_store::{ConsensusError, Proposed, Role, RpcKind};
 
 use crate::{Cluster, PATIENCE, eventually};
 
+/// For calls that are expected to fail.
 const LIMIT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -16,7 +17,7 @@ async fn one_node_leads_itself_and_refuses_what_the_machine_refuses() {
     println!("a cluster of one leads after {:?}", start.elapsed());
     let proposed = cluster.put("a", "1").await;
     assert_eq!(proposed.revision, 2);
-    let refused = cluster.node(1).propose(&Command::LeaseRevoke { id: 9 }, LIMIT).await;
+    let refused = cluster.node(1).propose(&Command::LeaseRevoke { id: 9 }, PATIENCE).await;
     assert!(matches!(refused, Err(ConsensusError::Refused(Refusal::LeaseNotFound))));
     assert_eq!(cluster.counters[&1].events.lock().unwrap().len(), 1);
 }
@@ -35,8 +36,8 @@ async fn a_follower_names_the_leader_and_reads_are_barred_until_applied() {
     assert!(matches!(refused, Err(ConsensusError::NotLeader { leader: Some(l) }) if l == leader));
     let refused = cluster.node(follower).read_index(LIMIT).await;
     assert!(matches!(refused, Err(ConsensusError::NotLeader { .. })));
-    let index = cluster.node(leader).read_index(LIMIT).await.unwrap();
-    cluster.node(follower).wait_applied(index, LIMIT).await.unwrap();
+    let index = cluster.node(leader).read_index(PATIENCE).await.unwrap();
+    cluster.node(follower).wait_applied(index, PATIENCE).await.unwrap();
     assert_eq!(cluster.get(follower, "a").as_deref(), Some("1"));
 }
 
@@ -113,16 +114,16 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
-    cluster.node(leader).set_learner(4, "http://host4:2380".into(), LIMIT).await.unwrap();
+    cluster.node(leader).set_learner(4, "http://host4:2380".into(), PATIENCE).await.unwrap();
     cluster.put("a", "1").await;
     cluster.wait_value(4, "a", "1").await;
     assert_eq!(cluster.node(4).status().role, Role::Learner);
     cluster.start(5).await.unwrap();
-    cluster.node(leader).set_learner(5, "http://host5:2380".into(), LIMIT).await.unwrap();
-    cluster.node(leader).set_voters(vec![1, 2, 3, 4, 5], LIMIT).await.unwrap();
+    cluster.node(leader).set_learner(5, "http://host5:2380".into(), PATIENCE).await.unwrap();
+    cluster.node(leader).set_voters(vec![1, 2, 3, 4, 5], PATIENCE).await.unwrap();
     eventually("five voters", || async { (cluster.node(5).status().voters.len() == 5).then_some(()) }).await;
     // An address changes.
-    cluster.node(leader).set_learner(4, "http://elsewhere:2380".into(), LIMIT).await.unwrap();
+    cluster.node(leader).set_learner(4, "http://elsewhere:2380".into(), PATIENCE).await.unwrap();
     assert_eq!(cluster.node(leader).status().addresses[&4], "http://elsewhere:2380");
     // Five survive two.
     let gone: Vec<_> = (1..=5).filter(|id| *id != leader).take(2).collect();
@@ -131,7 +132,7 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
     }
     cluster.put("a", "2").await;
     let rest: Vec<_> = (1..=5).filter(|id| !gone.contains(id)).collect();
-    cluster.node(leader).set_voters(rest.clone(), LIMIT).await.unwrap();
+    cluster.node(leader).set_voters(rest.clone(), PATIENCE).await.unwrap();
     assert_eq!(cluster.node(leader).status().voters, rest);
     assert!(cluster.node(leader).status().learners.is_empty());
 }
@@ -171,13 +172,13 @@ async fn who_cannot_lead_is_not_handed_leadership() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
-    cluster.node(leader).set_learner(4, "http://host4:2380".into(), LIMIT).await.unwrap();
+    cluster.node(leader).set_learner(4, "http://host4:2380".into(), PATIENCE).await.unwrap();
     let learner = cluster.node(leader).hand_over(Some(4), LIMIT).await;
     assert!(matches!(learner, Err(ConsensusError::Membership(_))), "{learner:?}");
     let follower = (1..=3).find(|id| *id != leader).unwrap();
     let elsewhere = cluster.node(follower).hand_over(None, LIMIT).await;
     assert!(matches!(elsewhere, Err(ConsensusError::NotLeader { .. })), "{elsewhere:?}");
-    assert_eq!(cluster.node(leader).hand_over(Some(leader), LIMIT).await.unwrap(), leader);
+    assert_eq!(cluster.node(leader).hand_over(Some(leader), PATIENCE).await.unwrap(), leader);
     // A voter that is cut off: it comes to nothing, and the leader leads on.
     cluster.cut(follower);
     let dead = cluster.node(leader).hand_over(Some(follower), Duration::from_millis(500)).await;

@@ -158,7 +158,7 @@ async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_re
     while begun.elapsed() < CALL {
         let refused = all.cluster.node(leader).propose(&put("2"), CALL).await;
         assert!(matches!(refused, Err(ConsensusError::NoSpace(_))), "{refused:?}");
-        all.cluster.node(leader).read_index(CALL).await.expect("a read");
+        all.cluster.node(leader).read_index(PATIENCE).await.expect("a read");
     }
     all.leave(follower, ROOMY_BYTES).await;
     eventually("now it hands on", || async { (all.cluster.leader().await != leader).then_some(()) }).await;

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use faulty_disk::{Cut, Disk, History, Mounted};
 use tokio::task::JoinSet;
 
-use crate::Cluster;
+use crate::{Cluster, PATIENCE};
 
 /// A figure; what is used of it is what takes memory.
 const DISK_BYTES: u64 = 1 << 30;
@@ -139,7 +139,7 @@ async fn recorded_life(writes: u64) -> Option<History> {
 async fn what_was_acknowledged_outlives_a_power_failure_at_any_moment() {
     let Some(history) = recorded_life(WRITES).await else { return };
     let (count, seed) = (setting("AUTORADIO_POWER_CUTS", CUTS), setting("AUTORADIO_POWER_SEED", 1));
-    let (tally, wrong) = look_at_all(&history, count, seed, Duration::from_secs(15)).await;
+    let (tally, wrong) = look_at_all(&history, count, seed, PATIENCE).await;
     println!("{} events, {count} power failures, seed {seed}: {tally:?}", history.len());
     assert!(wrong.is_empty(), "{} of {count} lost something: {wrong:#?}", wrong.len());
     assert!(tally.get("whole").is_some_and(|whole| whole * 2 > count), "most are survived: {tally:?}");

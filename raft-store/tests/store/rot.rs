@@ -5,7 +5,6 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use faulty_disk::Dice;
@@ -13,13 +12,12 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use crate::{
-    Cluster,
+    Cluster, PATIENCE,
     power::{SNAPSHOT_EVERY, judge, setting, value},
 };
 
 const BITS: u64 = 32;
 const WRITES: u64 = 50;
-const PATIENCE: Duration = Duration::from_secs(15);
 
 fn files(dir: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();

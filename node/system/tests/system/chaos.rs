@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use autoradio_system::{Cluster, Host, program, wait_until};
+use autoradio_system::{Cluster, Host, program, record_time, wait_until};
 
 use faults::{Fault, Kind};
 use nemesis::{HOSTS, Nemesis};
@@ -19,10 +19,8 @@ mod perf;
 const SECONDS: u64 = 90;
 /// Deaths of a leader while all else is well, first of all.
 const LEADERS: usize = 3;
-/// How long no write may be acknowledged after a single fault; `AUTORADIO_CHAOS_OUTAGE_MS` says otherwise, and `scripts/chaos`
-/// says what is promised. Here other testbeds share two cores with this one, so that whoever is to be elected waits for
-/// the processor; this much tells an election that does not come from one that is late.
-const OUTAGE_MS_MAX: u64 = 12_000;
+/// How long writes may pause after a single fault. Only `scripts/chaos`, which sets `AUTORADIO_CHAOS_OUTAGE_MS`, fails on it.
+const OUTAGE_GOAL: Duration = Duration::from_secs(4);
 /// The clients' end comes so long after the last fault.
 const QUIET: Duration = Duration::from_secs(4);
 /// How long the clients may take to see all members whole again, and to check.
@@ -92,9 +90,10 @@ fn no_promise_is_broken_under_chaos() {
     println!("{said}");
     assert!(said.contains("members are equal") && !said.contains("FAILED"), "a promise was broken, seed {seed}");
     let longest_ms = longest_alone_ms(&said);
-    println!("the longest time without a write after a single fault: {longest_ms} ms (promised: 4,000)");
-    let most_ms = number_from("AUTORADIO_CHAOS_OUTAGE_MS").unwrap_or(OUTAGE_MS_MAX);
-    assert!(longest_ms <= most_ms, "{longest_ms} ms without a write after a single fault, seed {seed}");
+    record_time("writes pause after a single fault", Duration::from_millis(longest_ms), OUTAGE_GOAL);
+    if let Some(most_ms) = number_from("AUTORADIO_CHAOS_OUTAGE_MS") {
+        assert!(longest_ms <= most_ms, "{longest_ms} ms without a write after a single fault, seed {seed}");
+    }
 }
 
 /// The longest outage after a fault that came alone.

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_system::{Cluster, Host, Job, wait_until};
+use autoradio_system::{Cluster, Host, Job, TIMEOUT, wait_until};
 
 /// Writes after which the leader is killed: the client is in the middle of its work.
 const KILL_AFTER: &str = "acknowledged 100\n";
@@ -66,16 +66,16 @@ fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     };
     for round in 1..=3 {
-        let stopped = wait_until("a leader", Duration::from_secs(10), || leader(&cluster, 1)).0;
+        let stopped = wait_until("a leader", TIMEOUT, || leader(&cluster, 1)).0;
         let other = if stopped == 1 { 2 } else { 1 };
         assert!(etcdctl(stopped, &["put", "k", &format!("{round} before")]).is_some());
         cluster.pause(stopped);
         let after = format!("{round} after");
-        wait_until("another leader takes a write", Duration::from_secs(15), || etcdctl(other, &["put", "k", &after]));
+        wait_until("another leader takes a write", TIMEOUT, || etcdctl(other, &["put", "k", &after]));
         cluster.resume(stopped);
         // At once, and until it has noticed: no answer is no lie.
         let mut answers = 0;
-        wait_until("it has answered", Duration::from_secs(20), || {
+        wait_until("it has answered", TIMEOUT, || {
             let found = etcdctl(stopped, &["get", "k", "--print-value-only"])?;
             assert_eq!(found, after, "a linearizable read at the one that was stopped");
             answers += 1;

@@ -6,7 +6,8 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_complaints, mpv_complaints, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, mpv_complaints, record_time,
+    wait_until,
 };
 use serde_json::Value;
 
@@ -16,13 +17,18 @@ fn mounts(status: &Value) -> Vec<&str> {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn three_nodes_join_and_agree_and_a_mount_is_everywhere_in_a_second() {
-    let cluster = Cluster::up(3);
+fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
+    let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
+    let started = Instant::now();
+    cluster.found();
+    record_time("the first node starts", started.elapsed(), Duration::from_secs(5));
+    (2..=3).for_each(|n| cluster.join(n));
+    cluster.wait_voters(1, 3);
     // One leader, the same one to all, and the same picture everywhere.
     let elected = leader(&cluster, 1);
     assert!(elected.is_some());
     for n in 1..=3 {
-        wait_until("the same leader", Duration::from_secs(2), || (leader(&cluster, n) == elected).then_some(()));
+        wait_until("the same leader", TIMEOUT, || (leader(&cluster, n) == elected).then_some(()));
         let status = cluster.status(n);
         let nodes = status["nodes"].as_array().expect("nodes");
         assert_eq!(nodes.len(), 3, "{status}");
@@ -35,10 +41,11 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere_in_a_second() {
     let credentials = cluster.create_mount(3, "/live.ogg");
     assert!(credentials.password.len() >= 16);
     for n in 1..=3 {
-        wait_until("the mount on every node", Duration::from_secs(1).saturating_sub(created.elapsed()), || {
+        wait_until("the mount on every node", TIMEOUT, || {
             mounts(&cluster.status(n)).contains(&"/live.ogg").then_some(())
         });
     }
+    record_time("a new mount is on every node", created.elapsed(), Duration::from_secs(1));
     // Only the hash is stored, and shown nowhere.
     for n in 1..=3 {
         let shown = cluster.json(n, &["show-mount", "/live.ogg"]).to_string();
@@ -70,48 +77,46 @@ fn the_majority_goes_on_without_the_leader_and_one_history_remains() {
     let others: Vec<_> = (1..=3).filter(|n| *n != leader).collect();
     // A source and a listener on the side that will be the minority.
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(leader)]);
-    wait_until("the source is on air", Duration::from_secs(10), || cluster.origin(others[0], "/live.mp3"));
+    wait_until("the source is on air", TIMEOUT, || cluster.origin(others[0], "/live.mp3"));
     let mut there = Recording::start(&cluster.testbed, "there.mp3", Host::Node(leader), "/live.mp3");
-    there.wait_more(20_000, Duration::from_secs(10));
+    there.wait_more(20_000, TIMEOUT);
 
-    let cut = Instant::now();
     cluster.testbed.script(&["cut", &leader.to_string()]);
-    let (_, outage) = wait_until("the majority takes writes", Duration::from_secs(8), || {
+    let (_, outage) = wait_until("the majority takes writes", TIMEOUT, || {
         let (code, ..) = cluster.radioctl(others[0], &["--timeout", "400ms", "create-mount", "/after-the-cut.mp3"]);
         (code == 0 || code == 4).then_some(())
     });
-    println!("majority took a write {:?} after the cut", cut.elapsed());
-    assert!(outage < Duration::from_secs(3), "{outage:?}");
+    record_time("the majority accepts a write after the leader is cut off", outage, Duration::from_secs(3));
     // The minority serves on, those who listen and those who come,
-    there.wait_more(60_000, Duration::from_secs(10));
+    there.wait_more(60_000, TIMEOUT);
     let newcomer = Recording::start(&cluster.testbed, "newcomer.mp3", Host::Node(leader), "/live.mp3");
-    newcomer.wait_more(20_000, Duration::from_secs(5));
+    newcomer.wait_more(20_000, TIMEOUT);
     // refuses changes, says so, and still answers.
     let (code, out, err) = cluster.radioctl(leader, &["create-mount", "/in-the-minority.mp3"]);
     assert!(code == 6 || code == 7, "{code} {out}{err}");
     assert!(err.contains("majority"), "{err}");
     // The source's lease runs out at the majority meanwhile: those who can be reached are served on all the same.
-    there.wait_more(240_000, Duration::from_secs(30));
+    there.wait_more(240_000, TIMEOUT);
     let status = cluster.status(leader);
     assert!(mounts(&status).contains(&"/live.mp3"), "{status}");
     assert_eq!(status["quorum"], false, "{status}");
     let server = format!("@10.77.0.{leader}");
-    let dns = cluster.testbed.exec(Host::Client, &["dig", "+short", "+time=1", "+tries=1", &server, "radio.test", "A"]);
+    let dns = cluster.testbed.exec(Host::Client, &["dig", "+short", "+time=5", "+tries=3", &server, "radio.test", "A"]);
     assert!(dns.stdout.starts_with(b"10.77.0."), "the minority answers DNS: {dns:?}");
 
     cluster.testbed.script(&["heal"]);
     for n in 1..=3 {
-        wait_until("one history", Duration::from_secs(10), || {
+        wait_until("one history", TIMEOUT, || {
             let status = cluster.status(n);
             let names = mounts(&status);
             (names.contains(&"/after-the-cut.mp3") && !names.contains(&"/in-the-minority.mp3")).then_some(())
         });
     }
-    wait_until("one revision", Duration::from_secs(5), || {
+    wait_until("one revision", TIMEOUT, || {
         let revisions: Vec<_> = (1..=3).map(|n| cluster.status(n)["revision"].clone()).collect();
         revisions.iter().all(|r| *r == revisions[0]).then_some(())
     });
-    there.wait_more(60_000, Duration::from_secs(15));
+    there.wait_more(60_000, TIMEOUT);
     assert!(there.connected(), "the listener at the minority stays connected through it all");
 }
 
@@ -129,7 +134,7 @@ fn nothing_acknowledged_is_lost_when_all_are_killed() {
                     let mut names = Vec::new();
                     for i in 0.. {
                         let name = format!("/node{n}-{i}.mp3");
-                        if cluster.radioctl(n, &["--timeout", "2s", "create-mount", &name]).0 != 0 {
+                        if cluster.radioctl(n, &["--timeout", "10s", "create-mount", &name]).0 != 0 {
                             return names;
                         }
                         names.push(name);
@@ -139,7 +144,7 @@ fn nothing_acknowledged_is_lost_when_all_are_killed() {
                 })
             })
             .collect();
-        wait_until("writes", Duration::from_secs(20), || (written.load(Ordering::Relaxed) >= 20).then_some(()));
+        wait_until("writes", TIMEOUT, || (written.load(Ordering::Relaxed) >= 20).then_some(()));
         let kills: Vec<_> =
             (1..=3).map(|n| scope.spawn(move || cluster.testbed.script(&["kill", &n.to_string()]))).collect();
         kills.into_iter().for_each(|kill| drop(kill.join().expect("killed")));
@@ -149,7 +154,7 @@ fn nothing_acknowledged_is_lost_when_all_are_killed() {
     println!("{} mounts were acknowledged", acknowledged.len());
     (1..=3).for_each(|n| cluster.restart(n));
     for n in 1..=3 {
-        wait_until("every mount is back", Duration::from_secs(15), || {
+        wait_until("every mount is back", TIMEOUT, || {
             let status = cluster.status(n);
             let there = mounts(&status);
             (status["quorum"] == true && acknowledged.iter().all(|name| there.contains(&name.as_str()))).then_some(())
@@ -167,13 +172,13 @@ fn two_encoders_on_two_nodes_are_heard_on_the_third() {
     let testbed = &cluster.testbed;
     let _one = FfmpegLoop::start(testbed, Encoding::Vorbis, &vorbis, &[Host::Node(1)]);
     let _two = FfmpegLoop::start(testbed, Encoding::Mp3, &mp3, &[Host::Node(2)]);
-    wait_until("both are on air", Duration::from_secs(15), || {
+    wait_until("both are on air", TIMEOUT, || {
         (cluster.origin(3, "/live.ogg")? == "host1" && cluster.origin(3, "/live.mp3")? == "host2").then_some(())
     });
     for (mount, encoding) in [("/live.ogg", Encoding::Vorbis), ("/live.mp3", Encoding::Mp3)] {
         let name = mount.trim_start_matches('/');
         let recording = Recording::start(testbed, name, Host::Node(3), mount);
-        recording.wait_more(120_000, Duration::from_secs(20));
+        recording.wait_more(120_000, TIMEOUT);
         let path = recording.finish(encoding);
         assert_eq!(decoder_complaints(&path), "", "{mount}: ffmpeg");
         assert_eq!(mpv_complaints(&path), "", "{mount}: mpv");

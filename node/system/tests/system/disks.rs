@@ -8,11 +8,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, go_first, wait_until};
+use autoradio_system::{
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, go_first, record_time, wait_until,
+};
 
 use crate::cluster::leader;
 
-const SOON: Duration = Duration::from_secs(20);
 /// Without writes while a full leader hands on.
 const HANDED_OVER_MAX: Duration = Duration::from_secs(2);
 /// The size of a node's small disk: room for its store, and for what must stay free.
@@ -63,13 +64,13 @@ fn a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data() {
     assert_eq!(cluster.wait_exit(3), 65, "it refuses again: {}", cluster.log(3));
 
     let old = cluster.member(1, "host3")["id"].clone();
-    wait_until("its silence is noticed", SOON, || (cluster.member(1, "host3")["state"] == "silent").then_some(()));
+    wait_until("its silence is noticed", TIMEOUT, || (cluster.member(1, "host3")["state"] == "silent").then_some(()));
     let _ = cluster.radioctl_well(1, &["node", "remove", "host3", "--yes"]);
     cluster.join(3);
     cluster.wait_voters(1, 3);
     assert_ne!(cluster.member(1, "host3")["id"], old);
     let written = writer.finish();
-    wait_until("equal data", SOON, || {
+    wait_until("equal data", TIMEOUT, || {
         let all = hashes(&cluster);
         all.iter().all(|hash| *hash == all[0]).then_some(())
     });
@@ -113,7 +114,7 @@ fn make_room(cluster: &Cluster, n: usize) {
 fn wait_full(cluster: &Cluster, n: usize, full: bool) {
     let url = format!("http://{}/metrics", Host::Node(n).ip());
     let want = format!("autoradio_store_disk_full {}", u8::from(full));
-    wait_until(&format!("{want} at host{n}"), SOON, || {
+    wait_until(&format!("{want} at host{n}"), TIMEOUT, || {
         let output = cluster.testbed.exec(Host::Client, &["curl", "--silent", &url]);
         String::from_utf8_lossy(&output.stdout).lines().any(|line| line == want).then_some(())
     });
@@ -130,20 +131,18 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     cluster.wait_voters(1, 3);
     let credentials = cluster.create_mount(3, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1)]);
-    wait_until("on air at host1", SOON, || (cluster.origin(3, "/live.mp3")? == "host1").then_some(()));
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host1").then_some(()));
     let mut listener = Recording::start(&cluster.testbed, "at1.mp3", Host::Node(1), "/live.mp3");
-    listener.wait_more(40_000, SOON);
+    listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
     assert_eq!(leader(&cluster, 3), Some(1));
 
     // The leader first: another leads, and writes go on.
     let since = SystemTime::now();
     fill(&cluster, 1);
-    wait_until("another leads", SOON, || leader(&cluster, 3).filter(|n| *n != 1));
+    wait_until("another leads", TIMEOUT, || leader(&cluster, 3).filter(|n| *n != 1));
     writer.wait_more(40);
-    let gap = writer.longest_gap(since);
-    println!("the leader's disk ran full: no write for {gap:?} at most");
-    assert!(gap < HANDED_OVER_MAX, "{gap:?}");
+    record_time("writes pause when the leader's disk is full", writer.longest_gap(since), HANDED_OVER_MAX);
     let healthz = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--fail", "http://10.77.0.1/healthz"]);
     assert!(healthz.status.success() && healthz.stdout.starts_with(b"ok; the disk is full"), "{healthz:?}");
     let (code, said, _) = cluster.radioctl(3, &["status"]);
@@ -152,19 +151,19 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     // A majority: refused in etcd's words, while streams, reads and DNS go on at the full nodes.
     fill(&cluster, 2);
     let refused = |said: &str| said.contains("mvcc: database space exceeded");
-    wait_until("writes are refused", SOON, || refused(&cluster.etcdctl(3, &["put", "k", "v"]).2).then_some(()));
+    wait_until("writes are refused", TIMEOUT, || refused(&cluster.etcdctl(3, &["put", "k", "v"]).2).then_some(()));
     let (code, out, said) = cluster.etcdctl(3, &["get", "steady/", "--prefix", "--limit=1", "--keys-only"]);
     assert!(code == 0 && out.contains("steady/"), "{code} {said}");
-    listener.wait_more(60_000, SOON);
-    let dig = cluster.testbed.exec(Host::Client, &["dig", "+short", "+time=1", "@10.77.0.1", "radio.test", "A"]);
+    listener.wait_more(60_000, TIMEOUT);
+    let dig = cluster.testbed.exec(Host::Client, &["dig", "+short", "+time=5", "@10.77.0.1", "radio.test", "A"]);
     assert!(String::from_utf8_lossy(&dig.stdout).contains("10.77.0.1"), "a full node gets listeners: {dig:?}");
 
     (1..=2).for_each(|n| make_room(&cluster, n));
     writer.wait_more(40);
-    wait_until("all is well", SOON, || (cluster.radioctl(1, &["status"]).0 == 0).then_some(()));
+    wait_until("all is well", TIMEOUT, || (cluster.radioctl(1, &["status"]).0 == 0).then_some(()));
     assert!(listener.connected(), "the listener at the full node stayed");
     let written = writer.finish();
-    wait_until("equal data", SOON, || {
+    wait_until("equal data", TIMEOUT, || {
         let all = hashes(&cluster);
         all.iter().all(|hash| *hash == all[0]).then_some(())
     });

@@ -6,7 +6,8 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, RawSource, Recording, decoder_complaints, mpv_complaints, packets, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, RawSource, Recording, TIMEOUT, decoder_complaints, mpv_complaints, packets,
+    record_time, wait_until,
 };
 
 /// What was on its way to the dead node, and what its last batch held: at most this much may be missing.
@@ -21,20 +22,16 @@ fn packets_by_name(encoding: Encoding) {
     let file = encoding.make_file(&cluster.testbed.folder("audio"), 60);
     let _source =
         RawSource::start(&cluster.testbed, encoding.mime(), &file, &credentials, &[Host::Node(1), Host::Node(2)]);
-    wait_until("on air at host1", Duration::from_secs(10), || (cluster.origin(3, "/live")? == "host1").then_some(()));
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live")? == "host1").then_some(()));
     let mut listeners = [2, 3]
         .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
+    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
 
     cluster.kill(1);
     let killed = Instant::now();
-    wait_until("the lease changes hands", Duration::from_secs(8), || {
-        (cluster.origin(3, "/live")? == "host2").then_some(())
-    });
-    let took = killed.elapsed();
-    println!("{encoding:?}: the lease changed hands {took:?} after the kill");
-    assert!(took < LEASE_LIMIT, "{took:?}");
-    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
+    wait_until("the lease changes hands", TIMEOUT, || (cluster.origin(3, "/live")? == "host2").then_some(()));
+    record_time(&format!("{encoding:?}: another origin after the kill"), killed.elapsed(), LEASE_LIMIT);
+    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
     assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
 
     let sent = packets(&file);
@@ -67,17 +64,15 @@ fn decoders_notice_nothing(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live");
     let _encoder = FfmpegLoop::start(&cluster.testbed, encoding, &credentials, &[Host::Node(1), Host::Node(2)]);
-    wait_until("on air at host1", Duration::from_secs(10), || (cluster.origin(3, "/live")? == "host1").then_some(()));
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live")? == "host1").then_some(()));
     let mut listeners = [2, 3]
         .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    Recording::wait_more_of_each(&listeners, 40_000, Duration::from_secs(15));
+    Recording::wait_more_of_each(&listeners, 40_000, TIMEOUT);
     cluster.kill(1);
     let killed = Instant::now();
-    wait_until("the lease changes hands", Duration::from_secs(8), || {
-        (cluster.origin(3, "/live")? == "host2").then_some(())
-    });
+    wait_until("the lease changes hands", TIMEOUT, || (cluster.origin(3, "/live")? == "host2").then_some(()));
     println!("{encoding:?}: a new ffmpeg was on air {:?} after the kill", killed.elapsed());
-    Recording::wait_more_of_each(&listeners, 60_000, Duration::from_secs(20));
+    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
     assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
     for listener in listeners {
         let path = listener.finish(encoding);

@@ -4,7 +4,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use autoradio_system::{Cluster, Encoding, Host, RawSource, Recording, program, wait_until};
+use autoradio_system::{Cluster, Encoding, Host, RawSource, Recording, TIMEOUT, program, wait_until};
 
 const HOSTS: usize = 3;
 /// How long it is asked; `AUTORADIO_FUZZ_SECONDS` says otherwise.
@@ -34,9 +34,9 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     let length = u32::try_from(seconds + MARGIN_S).expect("less than a century");
     let file = encoding.make_file(&cluster.testbed.folder("audio"), length);
     let _source = RawSource::start(&cluster.testbed, encoding.mime(), &file, &credentials, &[Host::Node(1)]);
-    wait_until("it is on air", Duration::from_secs(20), || cluster.origin(3, MOUNT));
+    wait_until("it is on air", TIMEOUT, || cluster.origin(3, MOUNT));
     let mut listener = Recording::start(&cluster.testbed, "fuzz.mp3", Host::Node(2), MOUNT);
-    listener.wait_more(30_000, Duration::from_secs(30));
+    listener.wait_more(30_000, TIMEOUT);
 
     let (binary, duration, seed_text) =
         (program("etcd-fuzz").display().to_string(), seconds.to_string(), seed.to_string());
@@ -55,7 +55,7 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     }
     assert!(said.contains(" requests") && !said.contains("FAILED") && !said.contains("panicked"), "seed {seed}");
 
-    listener.wait_more(30_000, Duration::from_secs(30));
+    listener.wait_more(30_000, TIMEOUT);
     assert!(listener.connected(), "the listener stays connected");
     let (sent, heard) = (
         std::fs::read(&file).expect("it was made"),

@@ -7,17 +7,17 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, Writer, decoder_complaints, go_first, mpv_complaints, wait_until,
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, decoder_complaints, go_first, mpv_complaints,
+    record_time, wait_until,
 };
 
 use crate::cluster::leader;
 
 const NODES: [Host; 3] = [Host::Node(1), Host::Node(2), Host::Node(3)];
-const SOON: Duration = Duration::from_secs(20);
-/// Without writes when a node stops as it should: promised are 300 ms on a quiet machine; here others work beside it.
-const HANDED_OVER_MAX: Duration = Duration::from_secs(1);
-/// Without writes when a leader dies: promised are 2 s on a quiet machine.
-const ELECTED_MAX: Duration = Duration::from_secs(5);
+/// Without writes when a node stops as it should.
+const HANDED_OVER_MAX: Duration = Duration::from_millis(300);
+/// Without writes when a leader dies.
+const ELECTED_MAX: Duration = Duration::from_secs(2);
 
 /// How many folders in a node's data folder have names that begin so.
 fn kept_aside(data: &Path, name: &str) -> usize {
@@ -26,7 +26,7 @@ fn kept_aside(data: &Path, name: &str) -> usize {
 }
 
 fn healthy(cluster: &Cluster, n: usize) {
-    wait_until(&format!("healthy, says host{n}"), SOON, || {
+    wait_until(&format!("healthy, says host{n}"), TIMEOUT, || {
         (cluster.radioctl(n, &["status"]).0 == 0 && cluster.status(n)["voters"] == 3).then_some(())
     });
 }
@@ -56,21 +56,20 @@ fn a_rolling_restart_is_heard_by_no_client_of_another_node() {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(3)]);
-    wait_until("on air at host1", SOON, || (cluster.origin(2, "/live.mp3")? == "host1").then_some(()));
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(2, "/live.mp3")? == "host1").then_some(()));
     let mut listener = Recording::start(&cluster.testbed, "at2.mp3", Host::Node(2), "/live.mp3");
-    listener.wait_more(40_000, SOON);
+    listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &NODES);
     assert_eq!(leader(&cluster, 2), Some(1), "the founder leads: what is restarted leads at least once");
 
     let mut gaps = [3, 1].map(|n| restart_cleanly(&mut cluster, n, &writer)).to_vec();
-    listener.wait_more(40_000, SOON);
+    listener.wait_more(40_000, TIMEOUT);
     assert!(listener.connected(), "who listens at host2 hears nothing of the others' restarts");
     let path = listener.finish(Encoding::Mp3);
     assert_eq!((decoder_complaints(&path), mpv_complaints(&path)), Default::default(), "{}", path.display());
     gaps.push(restart_cleanly(&mut cluster, 2, &writer));
     let longest = gaps.into_iter().max().unwrap_or_default();
-    println!("a rolling restart of three nodes: no write for {longest:?} at most (promised: 300 ms)");
-    assert!(longest < HANDED_OVER_MAX, "{longest:?} without a write in a rolling restart");
+    record_time("writes pause in a rolling restart", longest, HANDED_OVER_MAX);
     all_there(&cluster, 1, &writer.finish());
 }
 
@@ -92,7 +91,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     let old = cluster.member(2, "host3")["id"].clone();
     let since = SystemTime::now();
     cluster.kill(3);
-    wait_until("its silence is noticed", SOON, || (cluster.member(2, "host3")["state"] == "silent").then_some(()));
+    wait_until("its silence is noticed", TIMEOUT, || (cluster.member(2, "host3")["state"] == "silent").then_some(()));
     // A node that lives is not given up while one is dead: the numbers say why.
     for n in [1, 2] {
         let (code, _, said) = cluster.radioctl(n, &["node", "remove", &format!("host{}", 3 - n), "--yes"]);
@@ -121,9 +120,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     let new = cluster.member(2, "host3")["id"].clone();
     assert!(new.is_string() && new != old, "a new id: {new}, before {old}");
     healthy(&cluster, 3);
-    let gap = writer.longest_gap(since);
-    println!("a node killed, removed, told and joined anew: no write for {gap:?} at most");
-    assert!(gap < ELECTED_MAX, "{gap:?}");
+    record_time("writes pause while a dead node is replaced", writer.longest_gap(since), ELECTED_MAX);
     all_there(&cluster, 3, &writer.finish());
 }
 
@@ -134,24 +131,22 @@ fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(3, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1), Host::Node(2)]);
-    wait_until("on air at host1", SOON, || (cluster.origin(3, "/live.mp3")? == "host1").then_some(()));
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host1").then_some(()));
     let mut listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), "/live.mp3");
-    listener.wait_more(40_000, SOON);
+    listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &NODES);
     assert_eq!(leader(&cluster, 3), Some(1));
 
     let (since, begun) = (SystemTime::now(), Instant::now());
     let said = cluster.radioctl_well(1, &["node", "leave", "--yes"]);
     assert!(said.contains("host1 leaves its cluster; 2 voters are left"), "{said}");
-    wait_until("another origin", SOON, || (cluster.origin(3, "/live.mp3")? == "host2").then_some(()));
+    wait_until("another origin", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host2").then_some(()));
     println!("the mount's lease changed hands {:?} after node leave", begun.elapsed());
     cluster.wait_log(1, "was removed from cluster");
     cluster.wait_voters(3, 2);
     writer.wait_more(40);
-    let gap = writer.longest_gap(since);
-    println!("the leader left: no write for {gap:?} at most");
-    assert!(gap < HANDED_OVER_MAX, "{gap:?} without a write");
-    listener.wait_more(60_000, SOON);
+    record_time("writes pause when the leader leaves", writer.longest_gap(since), HANDED_OVER_MAX);
+    listener.wait_more(60_000, TIMEOUT);
     assert!(listener.connected(), "who listens at host3 stays");
     let path = listener.finish(Encoding::Mp3);
     assert_eq!((decoder_complaints(&path), mpv_complaints(&path)), Default::default(), "{}", path.display());
@@ -197,7 +192,7 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
     all_there(&cluster, 2, &acknowledged);
     cluster.restart(3);
     cluster.wait_log(3, "cluster");
-    wait_until("host3 stands alone", SOON, || (cluster.status(3)["quorum"] == false).then_some(()));
+    wait_until("host3 stands alone", TIMEOUT, || (cluster.status(3)["quorum"] == false).then_some(()));
     assert_eq!(cluster.status(3)["cluster_id"], *old);
     let _ = cluster.create_mount(2, "/afterwards.mp3");
     assert_eq!(cluster.status(1)["voters"], 2);
@@ -212,7 +207,7 @@ fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     cluster.found();
     (2..=4).for_each(|n| cluster.join(n));
     let role = |cluster: &Cluster, name: &str| cluster.member(1, name)["role"].clone();
-    wait_until("three vote, the fourth learns", SOON, || {
+    wait_until("three vote, the fourth learns", TIMEOUT, || {
         (cluster.status(1)["voters"] == 3 && role(&cluster, "host4") == "learner").then_some(())
     });
     cluster.kill(3);
@@ -222,10 +217,10 @@ fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     assert_eq!(cluster.status(1)["voters"], 3);
     // Who comes back learns: three vote already.
     cluster.restart(3);
-    wait_until("host3 learns", SOON, || {
+    wait_until("host3 learns", TIMEOUT, || {
         (cluster.member(1, "host3")["state"] == "ok" && role(&cluster, "host3") == "learner").then_some(())
     });
     // The new voter counts: without it and another there is no majority, with it there is.
     cluster.kill(2);
-    wait_until("writes with the new voter", SOON, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
+    wait_until("writes with the new voter", TIMEOUT, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
 }

@@ -6,9 +6,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use autoradio_system::{Cluster, Host, Writer, wait_until};
+use autoradio_system::{Cluster, Host, TIMEOUT, Writer, record_time, wait_until};
 
-const SOON: Duration = Duration::from_secs(20);
 /// From a moved node's start until the others reach it.
 const FOUND_MAX: Duration = Duration::from_secs(3);
 /// Without writes while a follower moves.
@@ -45,15 +44,13 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     copy(&cluster.data_dir(3), &cluster.data_dir(4));
     cluster.restart(4);
     let moved = ("https://10.77.0.4:2380".to_owned(), "ok".to_owned());
-    let (_, took) = wait_until("reached at host4", SOON, || (reached_at(&cluster, &id)? == moved).then_some(()));
-    println!("a node that moved was reached at its new address {took:?} after its start");
+    let (_, took) = wait_until("reached at host4", TIMEOUT, || (reached_at(&cluster, &id)? == moved).then_some(()));
+    // It must be found before it misses its leader and starts an election.
+    record_time("a moved node is reached at its new address", took, FOUND_MAX);
     cluster.wait_voters(4, 3);
-    wait_until("it takes writes", SOON, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
+    wait_until("it takes writes", TIMEOUT, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
     writer.wait_more(20);
-    let gap = writer.longest_gap(since);
-    println!("a follower moved: no write for {gap:?} at most");
-    // It was found before it missed a leader, and stood for election: which would cost the others theirs.
-    assert!(took < FOUND_MAX && gap < UNTOUCHED_MAX, "{took:?} {gap:?}");
+    record_time("writes pause while a follower moves", writer.longest_gap(since), UNTOUCHED_MAX);
 
     // And somebody starts the machine it came from: two with one id.
     cluster.restart(3);
@@ -65,19 +62,17 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
         assert!(cluster.log(n).contains("radioctl node remove"), "the way out: {}", cluster.log(n));
     }
     writer.wait_more(20);
-    let gap = writer.longest_gap(since);
-    println!("it was copied: no write for {gap:?} at most");
-    assert!(gap < DISTURBED_MAX, "{gap:?}");
+    record_time("writes pause while two nodes have one id", writer.longest_gap(since), DISTURBED_MAX);
 
     // The way out, as told.
-    wait_until("its silence is noticed", SOON, || (reached_at(&cluster, &id)?.1 == "silent").then_some(()));
+    wait_until("its silence is noticed", TIMEOUT, || (reached_at(&cluster, &id)?.1 == "silent").then_some(()));
     let _ = cluster.radioctl_well(1, &["node", "remove", &id, "--yes"]);
     for n in [3, 4] {
         let data = cluster.data_dir(n);
         std::fs::rename(&data, data.with_extension("copied")).expect("the folder can be moved");
         cluster.join(n);
     }
-    wait_until("four are well", SOON, || (cluster.radioctl(1, &["status"]).0 == 0).then_some(()));
+    wait_until("four are well", TIMEOUT, || (cluster.radioctl(1, &["status"]).0 == 0).then_some(()));
     assert_eq!(cluster.status(1)["nodes"].as_array().map(Vec::len), Some(4));
     assert!(!writer.finish().is_empty());
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use autoradio_system::{Cluster, Host, Writer, wait_until};
+use autoradio_system::{Cluster, Host, Writer, record_time, wait_until};
 use serde_json::Value;
 
 /// Closes port 2380 of a host to whoever calls it, as a firewall does that was told of the other ports only. What the host calls
@@ -52,8 +52,8 @@ fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
     });
     writer.wait_more(200);
     let gap = writer.longest_gap(since);
-    println!("writes waited {gap:?} for another leader");
-    // 4 s are promised; others use this machine, too.
+    record_time("writes pause when the leader's port is closed", gap, Duration::from_secs(4));
+    // Twice the goal: other tests share the machine.
     assert!(gap < Duration::from_secs(8), "{gap:?}");
 
     let said = format!("host{shut} can call the others, but nobody reaches its port 2380: open it in the firewall");

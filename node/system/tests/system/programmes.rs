@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use autoradio_system::{
-    Cluster, Credentials, Encoding, Host, Recording, Tone, decoder_complaints, heard, mpv_complaints, wait_until,
+    Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, decoder_complaints, heard, mpv_complaints,
+    record_time, wait_until,
 };
 use serde_json::Value;
 
@@ -11,8 +12,8 @@ use serde_json::Value;
 const TIMES: usize = 2;
 /// `--fallback-after` and half a second.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
-/// How long what takes seconds is waited for on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(40);
+/// From the deletion of a DJ until their source is disconnected.
+const CUT_OFF_MAX: Duration = Duration::from_secs(2);
 /// Three seconds of a tone in Vorbis, which takes a third of its bit rate for that, and half of what any other codec does.
 const VORBIS_BYTES: u64 = 11_000;
 /// The programmes.
@@ -32,7 +33,7 @@ fn credentials(mount: &str, username: &str, password: &Value) -> Credentials {
 
 /// Waits until node 3 says that the mount is heard, by a source or by this fallback.
 fn wait_heard(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
-    wait_until(&format!("{mount} with {fallback:?}"), Duration::from_secs(20), || {
+    wait_until(&format!("{mount} with {fallback:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
         let is_heard = shown["origin"].is_string() && shown["waiting"] == false;
         (is_heard && shown["fallback"].as_str() == fallback).then_some(())
@@ -76,8 +77,7 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
             (*encoding, Recording::start(&cluster.testbed, &name, Host::Node(3), &live.mount))
         })
         .collect();
-    let hear =
-        || Recording::wait_more_of_each(listeners.iter().map(|(_, it)| it), VORBIS_BYTES, Duration::from_secs(20));
+    let hear = || Recording::wait_more_of_each(listeners.iter().map(|(_, it)| it), VORBIS_BYTES, TIMEOUT);
     hear();
     for _ in 0..times {
         sources.into_iter().for_each(Tone::end);
@@ -91,7 +91,7 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
     for (encoding, listener) in listeners {
         let heard = tones(listener, encoding);
         let silent = heard.iter().filter(|(hz, _)| *hz == 0).map(|(_, time)| *time).max().unwrap_or_default();
-        assert!(silent <= SILENCE_MAX, "{encoding:?}: {silent:?} of silence");
+        record_time(&format!("{encoding:?}: silence before a fallback"), silent, SILENCE_MAX);
         let mut order: Vec<_> = heard.iter().map(|(hz, _)| *hz).filter(|hz| *hz > 0).collect();
         if order.first() == Some(&LOOP) {
             // The fallback was heard before the source was there, and the listener's burst goes back to it.
@@ -110,7 +110,7 @@ fn a_fallback_outlives_the_node_that_gives_it() {
     let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(3), LIVE);
     wait_heard(&cluster, &live.mount, None);
     let mut listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), &live.mount);
-    listener.wait_more(30_000, Duration::from_secs(20));
+    listener.wait_more(30_000, TIMEOUT);
     source.end();
     wait_heard(&cluster, &live.mount, Some("silence"));
     // Where node 3 gives it, another takes it over when that is told to go; else its node dies.
@@ -118,11 +118,11 @@ fn a_fallback_outlives_the_node_that_gives_it() {
     if origin != "host3" {
         cluster.kill(if origin == "host1" { 1 } else { 2 });
     }
-    listener.wait_more(60_000, Duration::from_secs(30));
+    listener.wait_more(60_000, TIMEOUT);
     assert!(listener.connected(), "its own node lives");
     let source = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(3), LIVE);
     wait_heard(&cluster, &live.mount, None);
-    listener.wait_more(40_000, Duration::from_secs(20));
+    listener.wait_more(40_000, TIMEOUT);
     source.end();
     let order: Vec<_> = tones(listener, Encoding::Mp3).into_iter().map(|(hz, _)| hz).collect();
     assert_eq!(order, [LIVE, 0, LIVE]);
@@ -138,13 +138,13 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     let mut source = Tone::start(&cluster.testbed, Encoding::Vorbis, &live, Host::Node(1), LIVE);
     wait_heard(&cluster, "/live.ogg", None);
     let mut listener = Recording::start(&cluster.testbed, "at3.ogg", Host::Node(3), "/live.ogg");
-    listener.wait_more(VORBIS_BYTES, Duration::from_secs(20));
+    listener.wait_more(VORBIS_BYTES, TIMEOUT);
     let on_air = |dj: Option<&str>| {
-        wait_until(&format!("{dj:?} is on air"), Duration::from_secs(20), || {
+        wait_until(&format!("{dj:?} is on air"), TIMEOUT, || {
             let shown = &cluster.json(3, &["show-mount", "/live.ogg"])["mount"];
             (shown["dj"].as_str() == dj && shown["waiting"] == false).then_some(())
         });
-        listener.wait_more(VORBIS_BYTES, Duration::from_secs(20));
+        listener.wait_more(VORBIS_BYTES, TIMEOUT);
     };
     let show = Tone::start(&cluster.testbed, Encoding::Vorbis, &anna, Host::Node(2), DJ);
     on_air(Some("anna"));
@@ -153,7 +153,8 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     let mut show = Tone::start(&cluster.testbed, Encoding::Vorbis, &anna, Host::Node(2), DJ);
     on_air(Some("anna"));
     let _said = cluster.radioctl_well(1, &["dj", "delete", "/live.ogg", "anna", "--yes"]);
-    wait_until("she is cut off", Duration::from_secs(2), || (!show.sends()).then_some(()));
+    let ((), took) = wait_until("she is cut off", TIMEOUT, || (!show.sends()).then_some(()));
+    record_time("a deleted DJ is disconnected", took, CUT_OFF_MAX);
     on_air(None);
     assert!(source.sends(), "it waited in its own connection");
     assert!(listener.connected(), "nobody is disconnected");
@@ -163,7 +164,7 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
 
 /// Waits until node 3 says something of a mount.
 fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: Option<&str>) {
-    wait_until(&format!("{mount} with {field} {value:?}"), PATIENCE, || {
+    wait_until(&format!("{mount} with {field} {value:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
         (shown["origin"].is_string() && shown[field].as_str() == value).then_some(())
     });
@@ -192,7 +193,7 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
         let _said = cluster.radioctl_well(1, &["edit-mount", path, "--fallback", "file:one.wav,file:two.m4a"]);
         (*encoding, Recording::start(&cluster.testbed, &path[1..], Host::Node(3), path))
     });
-    wait_until("all are transcoded", 2 * PATIENCE, || {
+    wait_until("all are transcoded", 2 * TIMEOUT, || {
         (!cluster.radioctl_well(1, &["list-files"]).contains("not ready")).then_some(())
     });
     assert!(cluster.radioctl(1, &["delete-file", "one.wav", "--yes"]).2.contains("is a fallback of"));
@@ -200,7 +201,7 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
     cluster.kill(1);
     sources.iter().for_each(|(.., path)| wait_shown(&cluster, path, "fallback", Some("file:one.wav")));
     // Eight seconds of the first, which is MP3.
-    listeners[0].1.wait_more(128_000, PATIENCE);
+    listeners[0].1.wait_more(128_000, TIMEOUT);
     for (encoding, mut listener) in listeners {
         assert!(listener.connected(), "{encoding:?}");
         let order: Vec<_> = tones(listener, encoding).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
@@ -225,12 +226,12 @@ fn dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound() {
         (*encoding, listener, Tone::of(&cluster.testbed, *encoding, live, &Host::Node(1).ip(), &sound))
     });
     for silent in [2, 0] {
-        wait_until(&format!("{silent} silent sources in the status"), PATIENCE, || {
+        wait_until(&format!("{silent} silent sources in the status"), TIMEOUT, || {
             (cluster.status(3)["problems"].to_string().matches("has been silent").count() == silent).then_some(())
         });
     }
     assert!(cluster.exec(1, &["curl", "-s", "http://127.0.0.1/metrics"]).1.contains("sources_silent_total 2"));
-    ends[0].1.wait_more(48_000, PATIENCE);
+    ends[0].1.wait_more(48_000, TIMEOUT);
     for (encoding, listener, mut source) in ends {
         assert!(source.sends(), "it waited in its own connection");
         let order: Vec<_> = tones(listener, encoding).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
@@ -250,7 +251,7 @@ fn an_operator_gives_the_mount_to_who_comes_and_to_who_waits() {
     let listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), "/live.mp3");
     let on_air = |dj| {
         wait_shown(&cluster, "/live.mp3", "dj", dj);
-        listener.wait_more(32_000, PATIENCE);
+        listener.wait_more(32_000, TIMEOUT);
     };
     on_air(None);
     let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "source"]);

@@ -4,12 +4,10 @@ use std::{
     fs,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, own_etc, program, wait_until};
+use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, TIMEOUT, own_etc, program, wait_until};
 
-const SOON: Duration = Duration::from_secs(20);
 /// The group `autoradio-admin` on the first host, which no other host has.
 const GROUP: u32 = 64_321;
 /// The password of a user that is made by etcdctl.
@@ -132,7 +130,7 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     let used = fs::read_to_string(cluster.testbed.folder("tokens").join("token2")).expect("the token of host2");
     let mount = cluster.create_mount(1, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &mount, &[Host::Node(2)]);
-    wait_until("on air", SOON, || (cluster.origin(1, "/live.mp3")? == "host2").then_some(()));
+    wait_until("on air", TIMEOUT, || (cluster.origin(1, "/live.mp3")? == "host2").then_some(()));
     let url = format!("http://x:{PASSWORD}@10.77.0.1/live.mp3");
     let wrong = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--max-time", "2", "-T", "/dev/null", &url]);
     assert!(!String::from_utf8_lossy(&wrong.stdout).contains("200 OK"), "{wrong:?}");

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
 use autoradio_media::{Detected, Detector, FrameKind, LogLimits, MountLog, Splicer};
-use autoradio_system::{Cluster, Encoding, HlsListener, Host, Job, Recording, packets, program, wait_until};
+use autoradio_system::{
+    Cluster, Encoding, HlsListener, Host, Job, Recording, packets, program, record_time, wait_until,
+};
 use serde_json::Value;
 
 /// For anything, on a machine that does much else.
@@ -129,8 +131,9 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     let (all, lost, doubled) = count(&made, &recordings);
     println!("{deaths} deaths, {all} frames at {} listeners: {lost} lost, {doubled} doubled", recordings.len());
     assert_eq!((lost, doubled), (0, 0));
-    println!("the first listener of an origin that was restarted began at most {oldest_s} s in the past");
-    assert!(oldest_s < 12, "a burst has five seconds, and the others' logs have more than twelve");
+    // A burst has five seconds; the other nodes' logs have more than twelve.
+    let (behind, goal) = (Duration::from_secs(oldest_s as u64), Duration::from_secs(11));
+    record_time("the first listener of a restarted node starts behind the source", behind, goal);
 }
 
 /// How many seconds old the sound is with which the first listener begins whom the node lets in.

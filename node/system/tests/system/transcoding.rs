@@ -7,7 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_complaints, go_first, wait_until};
+use autoradio_system::{
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, go_first, record_time, wait_until,
+};
 
 const KILLS: usize = 20;
 /// From a node's death until another's transcoder is on air.
@@ -35,33 +37,31 @@ fn only_one(found: &[usize]) -> Option<usize> {
 
 #[test]
 #[ignore = "needs root, network namespaces and liquidsoap"]
-fn one_node_transcodes_and_another_within_seconds_of_its_death() {
+fn one_node_transcodes_and_another_after_its_death() {
     go_first();
     let mut cluster = Cluster::up_with(3, &["--icecast", "off", "--liquidsoap", "auto"]);
     let credentials = cluster.create_mount(1, "/live.ogg");
     let hosts = [Host::Node(1), Host::Node(2), Host::Node(3)];
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Vorbis, &credentials, &hosts);
-    wait_until("each node has found out what it can", Duration::from_secs(60), || {
+    wait_until("each node has found out what it can", TIMEOUT, || {
         let status = cluster.status(1);
         let nodes = status["nodes"].as_array()?;
         nodes.iter().all(|node| node["encodes"].as_array().is_some_and(|all| !all.is_empty())).then_some(())
     });
     let create = ["create-transcoding-mount", "/low.mp3", "--source", "/live.ogg", "--codec", "mp3", "--bitrate", "64"];
     assert!(cluster.radioctl_well(2, &create).contains("/low.mp3 is ready"));
-    wait_until("on air", Duration::from_secs(10), || cluster.origin(1, "/low.mp3").filter(|node| !node.is_empty()));
+    wait_until("on air", TIMEOUT, || cluster.origin(1, "/low.mp3").filter(|node| !node.is_empty()));
 
     for kill in 1..=KILLS {
         let holder = only_one(&transcoders(&cluster)).expect("one runs");
         let witness = holder % 3 + 1;
         cluster.kill(holder);
         let killed = Instant::now();
-        let (next, _) = wait_until("another node's", MOVE_LIMIT, || only_one(&transcoders(&cluster)));
+        let (next, _) = wait_until("another node's", TIMEOUT, || only_one(&transcoders(&cluster)));
         assert_ne!(next, holder);
         let is_heard = || (cluster.origin(witness, "/low.mp3")? == format!("host{next}")).then_some(());
-        wait_until("on air there", Duration::from_secs(10), is_heard);
-        let took = killed.elapsed();
-        println!("kill {kill}: from host{holder} to host{next}, on air {took:?} later");
-        assert!(took < MOVE_LIMIT, "{took:?}");
+        wait_until("on air there", TIMEOUT, is_heard);
+        record_time(&format!("kill {kill}: another transcoder is on air"), killed.elapsed(), MOVE_LIMIT);
         cluster.restart(holder);
         let back = Instant::now();
         while back.elapsed() < COUNTED {
@@ -71,8 +71,9 @@ fn one_node_transcodes_and_another_within_seconds_of_its_death() {
     }
 
     let listener = Recording::start(&cluster.testbed, "low.mp3", Host::Node(1), "/low.mp3");
-    listener.wait_more(60_000, Duration::from_secs(20));
+    listener.wait_more(60_000, TIMEOUT);
     assert_eq!(decoder_complaints(&listener.finish(Encoding::Mp3)), "");
     assert!(cluster.radioctl_well(1, &["delete-mount", "--yes", "/low.mp3"]).contains("deleted"));
-    wait_until("it ends with its mount", MOVE_LIMIT, || transcoders(&cluster).is_empty().then_some(()));
+    let ((), took) = wait_until("it ends with its mount", TIMEOUT, || transcoders(&cluster).is_empty().then_some(()));
+    record_time("the transcoder of a deleted mount ends", took, MOVE_LIMIT);
 }

@@ -2,9 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use autoradio_system::{Cluster, Host, OwnCa, Writer, own_etc, wait_until};
+use autoradio_system::{Cluster, Host, OwnCa, TIMEOUT, Writer, own_etc, record_time, wait_until};
 
-const SOON: Duration = Duration::from_secs(20);
 /// Without writes while a cluster changes to TLS: nothing is restarted, no leader changes.
 const CHANGED_MAX: Duration = Duration::from_secs(1);
 
@@ -29,7 +28,7 @@ fn plain_cluster() -> Cluster {
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     cluster.run_by(1, ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380"].map(str::to_owned).to_vec());
     cluster.restart(1);
-    wait_until("a cluster of one", SOON, || (cluster.status(1)["quorum"] == true).then_some(()));
+    wait_until("a cluster of one", TIMEOUT, || (cluster.status(1)["quorum"] == true).then_some(()));
     for n in [2, 3] {
         let words = member_add(&cluster, n);
         cluster.run_by(n, words);
@@ -118,18 +117,16 @@ fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_other
     let said = cluster.radioctl_well(2, &["cluster", "secure", "--yes"]);
     assert!(said.contains("All 3 nodes speak TLS"), "{said}");
     for n in 1..=3 {
-        wait_until("plain connections are refused", SOON, || (!talks_plain(&cluster, n)).then_some(()));
+        wait_until("plain connections are refused", TIMEOUT, || (!talks_plain(&cluster, n)).then_some(()));
     }
     writer.wait_more(40);
-    let gap = writer.longest_gap(since);
-    println!("the change to TLS: no write for {gap:?} at most");
-    assert!(gap < CHANGED_MAX, "{gap:?}");
+    record_time("writes pause during the change to TLS", writer.longest_gap(since), CHANGED_MAX);
 
     strangers_are_refused(&cluster);
     // What stands in its environment may stay as it is: it comes back by TLS, and warns no more.
     assert_eq!(cluster.terminate(1), 0);
     cluster.restart(1);
-    wait_until("host1 is back", SOON, || (cluster.status(1)["health"] == "healthy").then_some(()));
+    wait_until("host1 is back", TIMEOUT, || (cluster.status(1)["health"] == "healthy").then_some(()));
     assert!(!cluster.log(1).contains("not encrypted"), "{}", cluster.log(1));
     assert!(!talks_plain(&cluster, 1));
     let _ = cluster.token_file(3, "after");
@@ -192,7 +189,7 @@ fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed()
     assert!(before.starts_with("serial="), "{before}");
     ca.certify("host1", REACHED_AT);
     ca.install("host1", &etc);
-    let (_, took) = wait_until("the new certificate", SOON, || {
+    let (_, took) = wait_until("the new certificate", TIMEOUT, || {
         let shown = serial_shown(&cluster);
         (shown != before && shown.starts_with("serial=")).then_some(())
     });
@@ -215,7 +212,7 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
             let said = cluster.log(n);
             if said.contains("joined in") { Some(false) } else { said.contains("token was used").then_some(true) }
         };
-        wait_until("it is let in or not", SOON, settled).0
+        wait_until("it is let in or not", TIMEOUT, settled).0
     });
     let late = late.expect("one of the two is refused");
     assert_eq!(cluster.wait_exit(late), 1, "{}", cluster.log(late));

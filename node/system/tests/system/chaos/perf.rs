@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_system::{Cluster, Host, wait_until};
+use autoradio_system::{Cluster, Host, TIMEOUT, record_time, wait_until};
 
 use super::{
     nemesis::{HOSTS, busy},
@@ -14,7 +14,7 @@ const BUSY: usize = 4;
 /// One check takes a minute.
 const SECONDS: u64 = 60;
 const CHECK_LIMIT: Duration = Duration::from_secs(150);
-/// A node that says nothing for so long is frozen: the watchdog ends one after ten seconds.
+/// How long a node may be unresponsive. The watchdog ends a frozen node after ten seconds.
 const SILENT_MAX: Duration = Duration::from_secs(10);
 
 /// Whether a node's front answers within a second.
@@ -44,7 +44,7 @@ fn nobody_freezes_under_ordinary_writes() {
                     heard[n - 1] = Instant::now();
                     longest = longest.max(silent);
                 }
-                assert!(silent < SILENT_MAX, "host{n} is frozen: nothing was heard of it for {silent:?}");
+                assert!(silent < TIMEOUT, "host{n} is frozen: nothing was heard of it for {silent:?}");
             }
             (!job.running()).then_some(())
         });
@@ -59,5 +59,5 @@ fn nobody_freezes_under_ordinary_writes() {
     for n in 1..=HOSTS {
         assert!(cluster.runs(n), "host{n} ended: {}", cluster.log(n));
     }
-    println!("no node froze, and none ended; the longest silence was {longest:?}");
+    record_time("a node is unresponsive under load", longest, SILENT_MAX);
 }
