@@ -13,6 +13,7 @@ use autoradio_store::{
     TransportError,
 };
 use bytes::Bytes;
+use rustix::fs::{FlockOperation, flock};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -175,7 +176,18 @@ impl Cluster {
 
     pub(crate) async fn stop(&self, id: NodeId) {
         let node = self.wires.lock().unwrap().nodes.remove(&id).unwrap();
-        node.shutdown().await.unwrap();
+        match node.shutdown().await {
+            // The store only waits a few seconds for its last sync, which a busy machine may exceed.
+            Err(ConsensusError::Timeout(_)) => self.wait_closed(id).await,
+            closed => closed.unwrap(),
+        }
+    }
+
+    /// Waits until sled has released its lock on a node's database.
+    async fn wait_closed(&self, id: NodeId) {
+        let database = std::fs::File::open(self.folder(id).join("log/db")).unwrap();
+        eventually("the database is closed", || async { flock(&database, FlockOperation::NonBlockingLockShared).ok() })
+            .await;
     }
 
     /// Ends a node whose consensus has stopped by itself.

@@ -9,7 +9,6 @@ use std::{
 
 use faulty_disk::Dice;
 use tempfile::TempDir;
-use tokio::task::JoinSet;
 
 use crate::{
     Cluster, PATIENCE,
@@ -57,13 +56,6 @@ fn rotten_copy(source: &Path, seed: u64) -> (TempDir, String) {
     (dir, format!("{} at {at}", path.display()))
 }
 
-/// How a node fares with a turned bit.
-async fn turn(source: PathBuf, seed: u64) -> Result<&'static str, String> {
-    // Not on the threads that the other nodes need to close in time.
-    let (dir, what) = tokio::task::spawn_blocking(move || rotten_copy(&source, seed)).await.unwrap();
-    judge(dir.path(), Some(WRITES), PATIENCE).await.map_err(|wrong| format!("{what}: {wrong}"))
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     let source = tempfile::tempdir().unwrap();
@@ -74,17 +66,14 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
     }
     cluster.stop(1).await;
     let (count, seed) = (setting("AUTORADIO_ROT_BITS", BITS), setting("AUTORADIO_ROT_SEED", 1));
-    let (mut turns, mut next) = (JoinSet::new(), 0);
     let (mut tally, mut wrong) = (std::collections::BTreeMap::<_, u32>::new(), Vec::new());
-    loop {
-        while turns.len() < 4 && next < count {
-            turns.spawn(turn(source.path().to_owned(), seed * 1_000_003 + next));
-            next += 1;
-        }
-        let Some(found) = turns.join_next().await else { break };
-        match found.unwrap() {
+    // One store at a time, as in a node. All sled databases of a process share one lock, and sled holds it for seconds while it
+    // searches a damaged tree: other stores could neither write nor close meanwhile.
+    for turn in 0..count {
+        let (dir, what) = rotten_copy(source.path(), seed * 1_000_003 + turn);
+        match judge(dir.path(), Some(WRITES), PATIENCE).await {
             Ok(how) => *tally.entry(how).or_default() += 1,
-            Err(what) => wrong.push(what),
+            Err(fault) => wrong.push(format!("{what}: {fault}")),
         }
     }
     println!("{count} turned bits, seed {seed}: {tally:?}");
