@@ -3,6 +3,7 @@
 //! bucket of its own, so that nothing is lost on the way back.
 
 mod file;
+mod first_format;
 mod nightly;
 mod read;
 mod records;

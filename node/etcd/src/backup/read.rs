@@ -11,7 +11,7 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 
 use super::{
-    DIGEST_BYTES, OWN_BUCKET, OWN_KEY,
+    DIGEST_BYTES, OWN_BUCKET, OWN_KEY, first_format,
     records::{Lease, SEPARATOR, TOMBSTONE},
 };
 
@@ -66,6 +66,9 @@ impl From<Damage> for FileError {
 /// # Errors
 /// [`FileError`]: what is wrong with the file.
 pub fn read(file: &[u8]) -> Result<Machine, FileError> {
+    if first_format::is_first_format(file) {
+        return first_format::read(file);
+    }
     let reader = Reader::new(file)?;
     let (found, wanted) = (file.len() as u64, reader.bytes() + DIGEST_BYTES as u64);
     if found == reader.bytes() || found > wanted {
