@@ -1,7 +1,7 @@
 //! Who calls: what the connection and the request say of it. Shared by the services on the client port and on the admin
 //! socket.
 
-use autoradio_machine::{Caller, Credentials, LogIndex, Who};
+use autoradio_machine::{Caller, Credentials, LogIndex, Machine, MountName, Refusal, Right, Who};
 use axum::http::{
     Extensions, HeaderMap,
     header::{AUTHORIZATION, HeaderName},
@@ -52,6 +52,8 @@ pub struct Asker {
     /// A token that is not known yet may be given out by a log entry that has not come here.
     pub(crate) token_index: LogIndex,
     pub(crate) from: String,
+    /// For a caller who logged in with a mount's password: the mounts that have this password.
+    scope: Option<Vec<MountName>>,
 }
 
 impl Asker {
@@ -75,7 +77,7 @@ impl Asker {
         let by_gateway = headers.contains_key(GATEWAY);
         let name = extensions.get::<PeerCommonName>().filter(|_| !by_gateway);
         let credentials = name.map_or(Credentials::None, |name| Credentials::CommonName(name.0.clone()));
-        Self { credentials, token_index: 0, from }
+        Self { credentials, from, ..Self::default() }
     }
 
     /// Who has this token.
@@ -84,7 +86,7 @@ impl Asker {
         let (secret, index) = token.rsplit_once('.').unwrap_or((token, ""));
         let token_index = index.parse().unwrap_or(0);
         let credentials = Credentials::Token(Sha256::digest(secret).into());
-        Self { credentials, token_index, from: String::new() }
+        Self { credentials, token_index, ..Self::default() }
     }
 
     /// A user whose password was found right, for this one request.
@@ -103,7 +105,27 @@ impl Asker {
     /// The node, or somebody whom it vouches for, such as who holds a join token.
     #[must_use]
     pub fn trusted(name: impl Into<String>, from: impl Into<String>) -> Self {
-        Self { credentials: Credentials::Trusted(name.into()), token_index: 0, from: from.into() }
+        Self { credentials: Credentials::Trusted(name.into()), from: from.into(), ..Self::default() }
+    }
+
+    /// Limits a trusted caller to these mounts: see [`Right`].
+    #[must_use]
+    pub fn limited_to(self, mounts: Vec<MountName>) -> Self {
+        Self { scope: Some(mounts), ..self }
+    }
+
+    /// Rejects a right outside the caller's scope. Without auth, mounts do not belong to different people, so a mount's
+    /// password may name any other mount, as in Icecast.
+    pub(crate) fn permit_in_scope(&self, machine: &Machine, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+        match (&self.scope, right) {
+            (None, _) => Ok(()),
+            (Some(own), Right::UseMount(other))
+                if !machine.auth_enabled() || own.iter().any(|it| it.as_str() == other) =>
+            {
+                Ok(())
+            }
+            (Some(_), _) => Err(right.denied(mount)),
+        }
     }
 
     /// With who it was found to be, and the time now.

@@ -120,6 +120,7 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
         Refusal::NotEnoughStarted => Code::Unknown,
         Refusal::NotReadOnly => Code::Internal,
         Refusal::Corrupt => Code::DataLoss,
+        Refusal::MountRight { .. } => Code::PermissionDenied,
         Refusal::Auth(refusal) => auth_code(refusal),
     };
     Status::new(code, refusal.to_string())

@@ -5,7 +5,7 @@ use autoradio_machine::{Catalog, Mount, MountName};
 use crate::{
     head::RequestHead,
     hls,
-    route::{Route, route},
+    route::{Route, route_among},
 };
 
 /// SHOUTcast's pages for everybody.
@@ -14,6 +14,7 @@ pub const SHOUTCAST_PAGES: [&str; 3] = ["/stats", "/7.html", "/currentsong"];
 /// What a request is for, among these mounts. Its path becomes the one that is meant.
 #[must_use]
 pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
+    let route = |head: &RequestHead| route_among(head, &|mount| catalog.mounts.contains_key(mount));
     let direct = route(head);
     let is_there = match &direct {
         Route::Listen { mount, .. }
@@ -26,7 +27,9 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
         return direct;
     }
     let is_read = matches!(head.method.as_str(), "GET" | "HEAD");
-    if let Some((mount, resource)) = hls::resource(&head.path).filter(|_| is_read) {
+    if let Some((mount, resource)) = hls::resource(&head.path).filter(|_| is_read)
+        && (catalog.mounts.contains_key(&mount) || mount.check_not_reserved().is_ok())
+    {
         return Route::Hls(mount, resource);
     }
     let stem = head.path.split(';').next().unwrap_or_default();
@@ -110,6 +113,17 @@ mod tests {
             }
             _ => None,
         }
+    }
+
+    #[test]
+    fn a_stored_mount_takes_precedence_over_a_later_page() {
+        for link in
+            ["/player.js", "/_stream/player.js", "/player.js.m3u", "/admin/metadata?mode=updinfo&mount=/player.js"]
+        {
+            assert_eq!(found(&[("/player.js", None)], link).as_deref(), Some("/player.js"), "{link}");
+        }
+        let HeadResult::Head { mut head, .. } = parse_head(b"GET /player.js HTTP/1.1\r\n\r\n") else { panic!() };
+        assert_eq!(resolve(&Catalog::default(), &mut head), Route::Http);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a request is for.
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, is_built_in_path};
 
 use crate::{
     head::{RequestHead, bounded_text},
@@ -13,23 +13,6 @@ const MAX_MOUNT_BYTES: usize = 255;
 pub const MAX_TITLE_BYTES: usize = 1024;
 /// Where mounts are served without ever a redirect.
 pub const STREAM_PREFIX: &str = "/_stream";
-/// Paths that the front answers itself, whole.
-const OWN_PATHS: [&str; 12] = [
-    "/",
-    "/player.js",
-    "/player.html",
-    "/admin.cgi",
-    "/status.json",
-    "/status-json.xsl",
-    "/status.xsl",
-    "/metrics",
-    "/healthz",
-    "/readyz",
-    "/favicon.ico",
-    "/robots.txt",
-];
-/// Folders that the front answers itself, with all below them.
-const OWN_FOLDERS: [&str; 5] = ["/admin", "/static", "/debug", "/_stream", "/.well-known"];
 
 /// Kinds of playlists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,6 +95,16 @@ pub enum Route {
 /// Decides what a request is for. Says nothing on whether the mount exists.
 #[must_use]
 pub fn route(head: &RequestHead) -> Route {
+    route_among(head, &|_| false)
+}
+
+/// [`route`], except that a stored mount takes precedence over a built-in page with its path. Such a mount is older
+/// than the page.
+#[must_use]
+pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -> Route {
+    let is_own = |path: &str| {
+        is_built_in_path(path) && !MountName::parse(split_playlist(path).0).is_ok_and(|mount| is_stored(&mount))
+    };
     let method = head.method.as_str();
     if method == "OPTIONS" {
         return Route::Options;
@@ -120,8 +113,8 @@ pub fn route(head: &RequestHead) -> Route {
         return bad(400, "this request is for proxies; nothing is forwarded here");
     }
     match method {
-        "PUT" | "SOURCE" => source(&head.path),
-        "GET" | "HEAD" => get(head, method == "HEAD"),
+        "PUT" | "SOURCE" => source(&head.path, is_own),
+        "GET" | "HEAD" => get(head, method == "HEAD", is_own),
         "POST" if head.path == crate::icecast_xml::LOGIN_PATH => Route::IcecastLogin,
         _ if is_own(&head.path) => Route::Http,
         _ => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
@@ -132,7 +125,7 @@ fn bad(status: u16, reason: impl Into<String>) -> Route {
     Route::Bad { status, reason: reason.into() }
 }
 
-fn source(path: &str) -> Route {
+fn source(path: &str, is_own: impl Fn(&str) -> bool) -> Route {
     let (path, passthrough) = strip_stream(path);
     if is_own(path) || split_playlist(path).1.is_some() {
         return bad(403, format!("{path} is the server's own path and cannot be a mount; use another name"));
@@ -143,7 +136,7 @@ fn source(path: &str) -> Route {
     }
 }
 
-fn get(head: &RequestHead, head_only: bool) -> Route {
+fn get(head: &RequestHead, head_only: bool, is_own: impl Fn(&str) -> bool) -> Route {
     match head.path.as_str() {
         "/admin/!POKE" => return Route::Poke,
         "/admin.cgi" if head.parameter("mode") != Some("updinfo") => return Route::Http,
@@ -199,13 +192,6 @@ fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
         }
     }
     (path, None)
-}
-
-fn is_own(path: &str) -> bool {
-    OWN_PATHS.contains(&path)
-        || OWN_FOLDERS
-            .iter()
-            .any(|folder| path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
 }
 
 /// A path as a mount's name. Checked here for what would be dangerous anywhere, then by the store's own rules.

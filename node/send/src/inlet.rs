@@ -11,7 +11,7 @@ use autoradio_policy::{
     head::{HeadResult, RequestHead, parse_head},
     relay::title_of,
     response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
-    route::{NewTitle, Route, route},
+    route::{NewTitle, Route, route_among},
     takeover::SOURCE_STALLED_MS,
 };
 use autoradio_process::date;
@@ -93,7 +93,7 @@ impl Inlet<'_> {
 
     async fn answer(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<Vec<u8>, Refuse> {
         let own = &self.options.mount;
-        match route(head) {
+        match route_among(head, &|mount| mount == own) {
             Route::Options => Ok(allowed(&date::now())),
             Route::Poke => Ok(poke(&date::now())),
             Route::Source { mount, .. } if mount == *own => {

@@ -70,6 +70,7 @@ fn refusal_code(refusal: &Refusal) -> Code {
         | Refusal::LeaseFull
         | Refusal::Full { .. } => Code::ResourceExhausted,
         Refusal::Corrupt => Code::FailedPrecondition,
+        Refusal::MountRight { .. } => Code::PermissionDenied,
         _ => Code::InvalidArgument,
     }
 }

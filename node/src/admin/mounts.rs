@@ -32,8 +32,14 @@ pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
     Op::Put(PutRequest { key: name.key(), value: mount.to_json(), ..PutRequest::default() })
 }
 
-/// Whether the transaction's comparisons held.
-pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, txn: TxnRequest) -> Result<bool, Status> {
+/// Writes an edit, and returns whether its comparisons held. They must fail if an edited key has changed since it was
+/// read. Stored fields of a later version are kept.
+pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnRequest) -> Result<bool, Status> {
+    for op in &mut txn.success {
+        if let Op::Put(put) = op {
+            raft.read(|machine| machine.keep_unknown_fields(put));
+        }
+    }
     let proposed = raft.propose_as(asker, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
     match proposed.response {
         Answer::Txn { succeeded, .. } => Ok(succeeded),

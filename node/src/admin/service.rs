@@ -59,11 +59,6 @@ impl AdminService {
         permitted.map_err(|refusal| from_refusal(&refusal))?;
         Ok(context)
     }
-
-    /// What a relay may fetch from private addresses is heard by everybody: that is the owner's to allow.
-    async fn may_reach(&self, asker: &Asker, allow_private: bool) -> Result<(), Status> {
-        if allow_private { self.for_owner(asker).await.map(drop) } else { Ok(()) }
-    }
 }
 
 /// The view with the catalog as applied here: the published one may lag a change just made by a moment.
@@ -121,7 +116,6 @@ impl Admin for AdminService {
         settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
         files::check(&context.raft, &mount).map_err(Status::invalid_argument)?;
         fallback::check(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
-        self.may_reach(&asker, mount.relay.as_ref().is_some_and(|relay| relay.allow_private)).await?;
         relay::check_relay(&view_now(&context).catalog, &mount).map_err(Status::invalid_argument)?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
@@ -138,7 +132,6 @@ impl Admin for AdminService {
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let settings = settings.unwrap_or_default();
-        self.may_reach(&asker, settings.relay.as_ref().is_some_and(|relay| relay.allow_private)).await?;
         let mount = mounts::change(&context.raft, &asker, &name, |mount| {
             for setting in &clear {
                 settings::clear(mount, setting)?;

@@ -10,13 +10,13 @@ use autoradio_node::{
 use autoradio_proto::{
     admin::{
         AddUserRequest, AuditEntry, AuditRequest, CreateMountRequest, DeleteMountRequest, DeleteUserRequest,
-        EditMountRequest, GetMountRequest, ListMountsRequest, ListUsersRequest, MountSettings, ResetPasswordRequest,
-        ResetUserPasswordRequest, SetAuthRequest, SetDrainedRequest, StatusRequest, admin_client::AdminClient,
-        people_client::PeopleClient,
+        EditMountRequest, GetMountRequest, ListMountsRequest, ListUsersRequest, MountSettings, RelaySettings,
+        ResetPasswordRequest, ResetUserPasswordRequest, SetAuthRequest, SetDrainedRequest, StatusRequest,
+        admin_client::AdminClient, people_client::PeopleClient,
     },
     etcd::etcdserverpb::{
-        AuthenticateRequest, MemberAddRequest, RangeRequest, auth_client::AuthClient, cluster_client::ClusterClient,
-        kv_client::KvClient,
+        AuthenticateRequest, MemberAddRequest, PutRequest, RangeRequest, auth_client::AuthClient,
+        cluster_client::ClusterClient, kv_client::KvClient,
     },
 };
 use tonic::{
@@ -260,5 +260,38 @@ async fn an_unprivileged_user_is_refused_at_the_admin_socket() {
     // It is the socket's mode that kept them out, and nothing else.
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o666)).unwrap();
     assert_eq!(as_nobody(path), Ok(()));
+    station.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn radioctl_and_etcdctl_need_the_same_rights_for_a_mount() {
+    let station = Station::start().await;
+    let (mut admin, mut kv) = (AdminClient::new(station.by_port()), KvClient::new(station.by_port()));
+    admin.create_mount(create("/live")).await.unwrap();
+    admin.create_mount(create("/dj/a")).await.unwrap();
+    let key = "autoradio/mounts/dj/a";
+    let stored = kv.range(RangeRequest { key: key.into(), ..RangeRequest::default() }).await.unwrap().into_inner();
+    let stored: serde_json::Value = serde_json::from_slice(&stored.kvs[0].value).unwrap();
+    station.people().set_auth(SetAuthRequest { enabled: true }).await.unwrap();
+    let (operator, owner) = (station.person("op", "operator", "/dj/").await, station.person("boss", "owner", "").await);
+    let urls = vec!["http://127.0.0.1:9/".to_owned()];
+    let relay = RelaySettings { urls: urls.clone(), on_demand: true, allow_private: true };
+    for (settings, field, value) in [
+        (
+            MountSettings { relay: Some(relay), ..MountSettings::default() },
+            "relay",
+            serde_json::json!({ "urls": urls, "on_demand": true, "allow_private": true }),
+        ),
+        (MountSettings { sid: Some(1), ..MountSettings::default() }, "sid", 1.into()),
+        (MountSettings { fallback: vec!["/live".into()], ..MountSettings::default() }, "fallback", ["/live"].into()),
+    ] {
+        let mut mount = stored.clone();
+        mount[field] = value;
+        let put = PutRequest { key: key.into(), value: mount.to_string().into(), ..PutRequest::default() };
+        let edit = EditMountRequest { name: "/dj/a".into(), settings: Some(settings), ..EditMountRequest::default() };
+        assert_eq!(code(admin.edit_mount(with(&operator, edit)).await), Code::PermissionDenied, "{field}");
+        assert_eq!(code(kv.put(with(&operator, put.clone())).await), Code::PermissionDenied, "{field}");
+        assert_eq!(code(kv.put(with(&owner, put)).await), Code::Ok, "{field}");
+    }
     station.stop().await;
 }

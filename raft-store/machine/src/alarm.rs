@@ -67,7 +67,7 @@ impl Machine {
         if !active {
             return Ok(self.alarms.remove(&alarm));
         }
-        if self.alarms.len() >= ALARMS_MAX && !self.alarms.contains(&alarm) {
+        if self.rules.has_limits() && self.alarms.len() >= ALARMS_MAX && !self.alarms.contains(&alarm) {
             return Err(Refusal::Full { what: "alarms".into(), max: ALARMS_MAX as u64 });
         }
         Ok(self.alarms.insert(alarm))

@@ -11,6 +11,7 @@ mod command;
 mod refusal;
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -25,7 +26,7 @@ pub use command::{
 };
 pub use refusal::AuthRefusal;
 
-use crate::{LogIndex, Machine, ranges::Ranges};
+use crate::{LogIndex, Machine, Rules, ranges::Ranges, span::Span};
 
 /// The user that there must be before auth is enabled, and the role that may do everything, whoever has it.
 pub const ROOT: &str = "root";
@@ -116,12 +117,14 @@ pub(crate) struct Auth {
     /// By role. What the roles of a user allow together is worked out when it is asked: a change of one role must not
     /// cost as much as there are users.
     by_role: Arc<BTreeMap<String, Allowed>>,
+    /// The same as [`Machine`]'s.
+    pub(crate) rules: Rules,
 }
 
 impl Auth {
     pub(crate) fn new(state: AuthState) -> Self {
         let by_role = state.roles.iter().map(|(name, role)| (name.clone(), Allowed::by(role))).collect();
-        Self { state, by_role: Arc::new(by_role) }
+        Self { state, by_role: Arc::new(by_role), rules: Rules::default() }
     }
 
     pub(crate) fn state(&self) -> &AuthState {
@@ -129,9 +132,17 @@ impl Auth {
     }
 
     /// What a user's roles allow to write, or to read.
-    fn allowed(&self, user: &User, write: bool) -> Vec<&Ranges> {
+    fn allowed(&self, user: &User, write: bool) -> Vec<Cow<'_, Ranges>> {
+        if self.rules == Rules::FirstRelease {
+            let permissions = user.roles.iter().filter_map(|role| self.state.roles.get(role)).flatten();
+            let mut ranges = Ranges::default();
+            for ((start, end), _) in permissions.filter(|(_, kind)| if write { kind.writes() } else { kind.reads() }) {
+                self.rules.spans(Span { start, end }).for_each(|span| ranges.add(span.start, span.end));
+            }
+            return vec![Cow::Owned(ranges)];
+        }
         let allowed = user.roles.iter().filter_map(|role| self.by_role.get(role));
-        allowed.map(|allowed| if write { &allowed.write } else { &allowed.read }).collect()
+        allowed.map(|allowed| Cow::Borrowed(if write { &allowed.write } else { &allowed.read })).collect()
     }
 }
 

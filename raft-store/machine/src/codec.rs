@@ -2,12 +2,16 @@
 
 use std::cell::Cell;
 
+use bytes::Bytes;
 use serde::{Deserialize, Deserializer};
 
-use crate::Command;
+use crate::{Command, Rules};
 
 /// The format of commands that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
+/// Replaces the format in a command that the first release committed. It is never proposed. It is far from
+/// [`FORMAT`] so that later formats can count up.
+const FIRST_RELEASE_FORMAT: u8 = 0x81;
 
 /// An entry that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -41,13 +45,39 @@ impl Command {
             _ => Err(CodecError::Damaged("no format version".into())),
         }
     }
+
+    /// A command from the log, and the rules by which it is applied.
+    ///
+    /// # Errors
+    /// [`CodecError`].
+    pub fn decode_logged(bytes: &[u8]) -> Result<(Rules, Self), CodecError> {
+        let Some((&FIRST_RELEASE_FORMAT, rest)) = bytes.split_first() else {
+            return Ok((Rules::OfLevel, Self::decode(bytes)?));
+        };
+        NESTED_MAX.set(FIRST_RELEASE_NESTING);
+        let command = postcard::from_bytes(rest);
+        NESTED_MAX.set(NESTING);
+        Ok((Rules::FirstRelease, command.map_err(|e| CodecError::Damaged(e.to_string()))?))
+    }
+
+    /// Marks an encoded command as committed by the first release. A marked command is returned as it is.
+    #[must_use]
+    pub fn mark_first_release(encoded: &Bytes) -> Bytes {
+        match encoded.split_first() {
+            Some((&FORMAT, rest)) => [&[FIRST_RELEASE_FORMAT], rest].concat().into(),
+            _ => encoded.clone(),
+        }
+    }
 }
 
 /// How deep commands may be inside each other: twice what is taken at the door.
-const NESTED_MAX: usize = 32;
+const NESTING: usize = 32;
+/// The first release logged whatever protobuf's recursion limit let through: up to 50 transactions inside each other.
+const FIRST_RELEASE_NESTING: usize = 64;
 
 thread_local! {
     static NESTED: Cell<usize> = const { Cell::new(0) };
+    static NESTED_MAX: Cell<usize> = const { Cell::new(NESTING) };
 }
 
 /// Reads what may hold others of its kind: an entry of a megabyte could nest so many that reading it ends the process.
@@ -60,7 +90,7 @@ pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserialize
     }
     NESTED.set(NESTED.get() + 1);
     let _level = Level;
-    if NESTED.get() > NESTED_MAX {
+    if NESTED.get() > NESTED_MAX.get() {
         return Err(serde::de::Error::custom("commands are nested too deeply"));
     }
     T::deserialize(deserializer)

@@ -7,7 +7,7 @@
 //! For whoever changes this crate:
 //! - a command and its fields stay as they are; what is to be new is a variant at the end, with a level of its own
 //!   ([`Command::level`]);
-//! - what people may write is checked before it is proposed ([`Command::check_values`]), by the version that they ask;
+//! - what people may write is checked before it is proposed ([`Machine::check_values`]), by the version that they ask;
 //!   `apply` takes values as they come, and keeps fields that it does not know;
 //! - `tests/machine/replicas.rs` has what each command is encoded as and leads to. Where that changes, versions part.
 
@@ -26,7 +26,8 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// Files as fallbacks: to a version before it, a mount that has one is no mount.
     pub const SECOND: Self = Self(2);
-    /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs.
+    /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs. `apply` checks
+    /// the rights for changes of mounts, and no longer checks reserved paths.
     pub const THIRD: Self = Self(3);
     /// What this version knows.
     pub const KNOWN: Self = Self::THIRD;

@@ -8,13 +8,14 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     Alarm, Applied, AuthRefusal, Catalog, ClusterId, Command, DeleteRequest, Event, InitRequest, KEYS_MAX, LeaseId,
-    Level, LogIndex, Member, MemberAdd, MemberUpdate, NodeId, Op, PutRequest, Refusal, Response, TxnRequest,
+    Level, LogIndex, Member, MemberAdd, MemberUpdate, NodeId, Op, PutRequest, Refusal, Response, Rules, TxnRequest,
     audit::Audit,
     auth::Auth,
     budget::Budget,
-    member,
+    first_release, member,
     mvcc::{Mvcc, Pair},
-    schema,
+    rules,
+    schema::{self, Kind},
     span::Span,
     txn, values,
 };
@@ -48,6 +49,8 @@ pub struct Machine {
     pub(crate) level: Level,
     /// What each member says that it knows.
     pub(crate) known: OrdMap<NodeId, Level>,
+    /// The rules for the command that is being applied; the default between commands.
+    pub(crate) rules: Rules,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +74,7 @@ impl Machine {
     /// Applies the command of the entry at `index`. Never panics, whatever the command.
     pub fn apply(&mut self, index: LogIndex, command: &Command) -> Applied {
         let before = self.audit_before(command);
-        let checked = self.check_level(command).and_then(|()| command.asked().check());
+        let checked = self.check_level(command).and_then(|()| command.asked().check_by(self.rules));
         let result = checked.and_then(|()| self.carry_out(index, command));
         let events = match &result {
             Ok(_) => self.commit(),
@@ -86,12 +89,21 @@ impl Machine {
         Applied { result, revision: self.store.current(), events }
     }
 
+    /// [`Machine::apply`] by the rules that the entry names.
+    pub fn apply_by(&mut self, rules: Rules, index: LogIndex, command: &Command) -> Applied {
+        let adjusted = if rules == Rules::FirstRelease { self.with_monotonic_audit_time(command) } else { None };
+        (self.rules, self.auth.rules) = (rules, rules);
+        let applied = self.apply(index, adjusted.as_ref().unwrap_or(command));
+        (self.rules, self.auth.rules) = Default::default();
+        applied
+    }
+
     fn carry_out(&mut self, index: LogIndex, command: &Command) -> Outcome {
         // Who may not is told so first.
         if !matches!(command, Command::As(_)) {
             self.check_alarms(command)?;
         }
-        let mut budget = Budget::COMMAND;
+        let mut budget = self.rules.budget();
         match command {
             Command::Init(request) => self.init(request),
             Command::Put(request) => self.put(request, &mut budget),
@@ -102,7 +114,7 @@ impl Machine {
                 self.txn(request, &mut paths.into_iter(), &mut budget)
             }
             Command::Compact { revision } => self.store.compact(*revision).map(|()| Response::Done),
-            Command::LeaseGrant { .. } if self.leases.len() >= LEASES_MAX => {
+            Command::LeaseGrant { .. } if self.rules.has_limits() && self.leases.len() >= LEASES_MAX => {
                 Err(Refusal::Full { what: "leases".into(), max: LEASES_MAX as u64 })
             }
             Command::LeaseGrant { id, ttl_s } => self.grant(index, *id, *ttl_s),
@@ -118,6 +130,9 @@ impl Machine {
             Command::Auth(change) => Ok(self.auth.change(index, change).map(|()| Response::Done)?),
             Command::As(asked) => {
                 self.permit_command(&asked.caller.who, &asked.command)?;
+                if self.level >= Level::THIRD {
+                    self.permit_mount_changes(&asked.caller.who, &asked.command)?;
+                }
                 self.carry_out(index, &asked.command)
             }
         }
@@ -151,11 +166,11 @@ impl Machine {
         if lease != 0 {
             let keys = &self.leases.get(&lease).ok_or(Refusal::LeaseNotFound)?.keys;
             // It has to end in one go.
-            if keys.len() >= KEYS_MAX && !keys.contains(&request.key) {
+            if self.rules.has_limits() && keys.len() >= KEYS_MAX && !keys.contains(&request.key) {
                 return Err(Refusal::LeaseFull);
             }
         }
-        schema::check_put(&self.store, &request.key, &value, lease)?;
+        self.check_put(&request.key, &value, lease)?;
         let before = before.filter(|_| request.prev_kv);
         before.map_or(Ok(()), |pair| budget.answer(pair.key, pair.value))?;
         let prev_kv = before.map(Pair::to_kv);
@@ -163,12 +178,25 @@ impl Machine {
         Ok(Response::Put { prev_kv })
     }
 
+    pub(crate) fn check_put(&self, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
+        if let Kind::Mount(name) = schema::kind(key)?
+            && rules::rejects_mount_path(self.level, name.as_str())
+        {
+            return Err(schema::invalid(key, format!("{name} is used by the node itself; choose another path")));
+        }
+        match self.rules {
+            Rules::OfLevel => schema::check_put(&self.store, key, value, lease),
+            Rules::FirstRelease => first_release::check_put(&self.store, key, value, lease),
+        }
+    }
+
     fn delete(&mut self, request: &DeleteRequest, budget: &mut Budget) -> Outcome {
         if request.key.is_empty() {
             return Err(Refusal::EmptyKey);
         }
         let (mut gone, mut prev_kvs) = (Vec::new(), Vec::new());
-        for pair in self.store.newest(Span { start: &request.key, end: &request.range_end }) {
+        let spans = self.rules.spans(Span { start: &request.key, end: &request.range_end });
+        for pair in spans.flat_map(|span| self.store.newest(span)) {
             budget.look()?;
             if request.prev_kv {
                 budget.answer(pair.key, pair.value)?;
@@ -189,7 +217,7 @@ impl Machine {
         while let Some(txn) = left.pop() {
             let mut succeeded = true;
             for compare in &txn.compare {
-                succeeded = succeeded && txn::holds(&self.store, compare, budget)?;
+                succeeded = succeeded && txn::holds(&self.store, compare, self.rules, budget)?;
             }
             paths.push(succeeded);
             let inner = branch(txn, succeeded).iter().filter_map(|op| if let Op::Txn(t) = op { Some(t) } else { None });
@@ -260,7 +288,8 @@ impl Machine {
 
     fn revoke(&mut self, id: LeaseId) -> Outcome {
         let lease = self.leases.remove(&id).ok_or(Refusal::LeaseNotFound)?;
-        lease.keys.iter().chain(&schema::with(&lease.keys)).for_each(|key| self.store.delete(key));
+        let origins = if self.rules == Rules::FirstRelease { Vec::new() } else { schema::with(&lease.keys) };
+        lease.keys.iter().chain(&origins).for_each(|key| self.store.delete(key));
         Ok(Response::Done)
     }
 
@@ -275,7 +304,7 @@ impl Machine {
         }
         self.cluster_id = Some(request.cluster_id);
         for member in &request.members {
-            self.store.put(&member.key(), member.to_json(), 0);
+            self.store.put(&member.key(), self.member_json(member), 0);
         }
         Ok(Response::Done)
     }
@@ -304,7 +333,7 @@ impl Machine {
             ..Member::default()
         };
         member::check(&member, &others)?;
-        self.store.put(&member.key(), member.to_json(), 0);
+        self.store.put(&member.key(), self.member_json(&member), 0);
         Ok(member)
     }
 
@@ -336,7 +365,18 @@ impl Machine {
         if after.key() != before.key() {
             self.store.delete(&before.key());
         }
-        self.store.put(&after.key(), values::changed(&stored, before, after), 0);
+        let value = match self.rules {
+            Rules::OfLevel => values::changed(&stored, before, after),
+            Rules::FirstRelease => first_release::member_json(after),
+        };
+        self.store.put(&after.key(), value, 0);
+    }
+
+    fn member_json(&self, member: &Member) -> Bytes {
+        match self.rules {
+            Rules::OfLevel => member.to_json(),
+            Rules::FirstRelease => first_release::member_json(member),
+        }
     }
 
     fn remove_member(&mut self, id: NodeId) -> Outcome {
@@ -365,10 +405,14 @@ impl Command {
     /// # Errors
     /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
+        self.check_by(Rules::OfLevel)
+    }
+
+    fn check_by(&self, rules: Rules) -> Result<(), Refusal> {
         match self {
             Self::Put(request) => txn::check_put(request),
             Self::Delete(request) if request.key.is_empty() => Err(Refusal::EmptyKey),
-            Self::Txn(request) => request.check(),
+            Self::Txn(request) => request.check_by(rules),
             // One who asks in another's name.
             Self::As(_) => Err(AuthRefusal::Denied.into()),
             _ => Ok(()),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde::{Deserialize, Serialize};
 
 use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, values};
 
@@ -28,24 +28,8 @@ const VARIANTS_MAX: usize = 8;
 /// What a station has, and what one value of the store can hold.
 const DJS_MAX: usize = 200;
 
-/// What the front itself uses, with everything below.
-const RESERVED: [&str; 11] = [
-    "/_stream",
-    "/admin",
-    "/admin.cgi",
-    "/metrics",
-    "/healthz",
-    "/status.json",
-    "/status-json.xsl",
-    "/.well-known",
-    "/api",
-    "/static",
-    "/favicon.ico",
-];
 /// What hashes of passwords begin with: those of passwords that we made, and of those that somebody chose.
 const HASHES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
-/// Endings that name a playlist of a mount.
-const PLAYLISTS: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
 
 /// A mount's path: `/live.ogg`. Always valid: made by [`MountName::parse`] only.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -131,7 +115,7 @@ pub struct Mount {
 }
 
 impl MountName {
-    /// Checks a name.
+    /// Checks the syntax of a name. A new mount must also pass [`MountName::check_not_reserved`].
     ///
     /// # Errors
     /// What is wrong with it, and what would be right.
@@ -153,14 +137,6 @@ impl MountName {
                 "." | ".." => return Err(format!("must not contain the path segment {segment:?}")),
                 _ => {}
             }
-        }
-        let below =
-            |reserved: &str| name == reserved || name.strip_prefix(reserved).is_some_and(|r| r.starts_with('/'));
-        if let Some(reserved) = RESERVED.iter().find(|r| below(r)) {
-            return Err(format!("{reserved} is used by the node itself; choose another path"));
-        }
-        if let Some(ending) = PLAYLISTS.iter().find(|e| name.ends_with(*e)) {
-            return Err(format!("must not end in {ending}, which names a mount's playlist"));
         }
         Ok(Self(name.into()))
     }
@@ -222,22 +198,31 @@ impl Mount {
         serde_json::from_slice(json).map_err(|e| format!("is not a mount's JSON: {e}"))
     }
 
-    /// A mount as somebody writes it, checked.
+    /// Parses and checks a mount that is about to replace `stored` (empty for a new mount). An unknown field is
+    /// accepted only if the stored mount has it with the same value: otherwise it is most likely a typing error.
     ///
     /// # Errors
     /// What is wrong with it, and what would be right.
-    pub fn written(json: &[u8]) -> Result<Self, String> {
+    pub fn written(json: &[u8], stored: &[u8]) -> Result<Self, String> {
         let mount = Self::from_json(json)?;
         mount.check()?;
-        let names: BTreeMap<String, IgnoredAny> = serde_json::from_slice(json).map_err(|e| e.to_string())?;
-        let known = values::object(&mount);
-        match names.keys().find(|name| !known.contains_key(*name)) {
-            Some(unknown) => {
+        let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
+        let (known, stored) = (values::object(&mount), serde_json::from_slice::<values::Object>(stored).ok());
+        let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
+        match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
+            Some((unknown, _)) => {
                 let known = known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
                 Err(format!("has no setting {unknown:?}; there are {known}"))
             }
             None => Ok(mount),
         }
+    }
+
+    /// The other mounts that its settings name.
+    pub(crate) fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
+        let fallbacks =
+            self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None });
+        fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|made| &made.source))
     }
 
     /// Checks what carries the mount: djs, fallbacks, relay, transcoding.
@@ -334,29 +319,9 @@ mod tests {
             assert_eq!(MountName::parse(good).unwrap().as_str(), good);
         }
         let long = format!("/{}", "x".repeat(255));
-        for bad in [
-            "",
-            "/",
-            "live",
-            "/a//b",
-            "/a/",
-            "/../a",
-            "/a/./b",
-            "/a b",
-            "/a\n",
-            "/a?b",
-            "/a%20",
-            "/_stream/a",
-            "/admin",
-            "/admin/metadata",
-            "/metrics",
-            "/x.m3u",
-            "/x.pls",
-            "/x.xspf",
-            "/.well-known/x",
-            "/a\u{7f}",
-            &long,
-        ] {
+        for bad in
+            ["", "/", "live", "/a//b", "/a/", "/../a", "/a/./b", "/a b", "/a\n", "/a?b", "/a%20", "/a\u{7f}", &long]
+        {
             assert!(MountName::parse(bad).is_err(), "{bad:?}");
         }
     }
@@ -365,8 +330,8 @@ mod tests {
     fn settings_that_are_not_right_are_refused() {
         let good = r#"{"username":"source","password_hash":"$argon2id$v=19$m=1$x"}"#;
         let mount = Mount::from_json(good.as_bytes()).unwrap();
-        assert_eq!(Mount::written(&mount.to_json()).unwrap(), mount);
-        assert!(Mount::written(br#"{"username":"source","password_hash":"$pbkdf2-sha256$i=1$x"}"#).is_ok());
+        assert_eq!(Mount::written(&mount.to_json(), b"").unwrap(), mount);
+        assert!(Mount::written(br#"{"username":"source","password_hash":"$pbkdf2-sha256$i=1$x"}"#, b"").is_ok());
         for bad in [
             r#"{"username":"source","password_hash":"secret"}"#,
             r#"{"username":"so:urce","password_hash":"$argon2id$x"}"#,
@@ -380,7 +345,7 @@ mod tests {
             "",
             "[",
         ] {
-            assert!(Mount::written(bad.as_bytes()).is_err(), "{bad}");
+            assert!(Mount::written(bad.as_bytes(), b"").is_err(), "{bad}");
         }
     }
 }

@@ -47,7 +47,7 @@ impl Machine {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let passes = |pair: &Pair<'_>| {
             pair.version.lease != 0
-                || schema::check_put(&self.store, pair.key, pair.value, 0).is_err()
+                || self.check_put(pair.key, pair.value, 0).is_err()
                 || values::check(pair.key, pair.value).is_err()
         };
         let passing = self.store.newest(span).filter(passes).map(|pair| pair.key.clone());

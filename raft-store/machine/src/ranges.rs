@@ -1,5 +1,7 @@
 //! Ranges of keys put together: what several permissions allow in sum, what several deletes delete.
 
+use std::borrow::Borrow;
+
 use bytes::Bytes;
 use imbl::OrdSet;
 
@@ -77,11 +79,11 @@ impl Ranges {
 }
 
 /// Whether all keys of a range are in these, taken together. A range that ends before it begins counts as its first key.
-pub(crate) fn cover(all: &[&Ranges], key: &[u8], range_end: &[u8]) -> bool {
+pub(crate) fn cover(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool {
     Span { start: key, end: range_end }.parts().all(|part| cover_part(all, part.start, part.end))
 }
 
-fn cover_part(all: &[&Ranges], key: &[u8], range_end: &[u8]) -> bool {
+fn cover_part(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool {
     let end = match range_end {
         [0] => None,
         end if end <= key => Some(after(key)),
@@ -89,7 +91,7 @@ fn cover_part(all: &[&Ranges], key: &[u8], range_end: &[u8]) -> bool {
     };
     let mut from = key;
     loop {
-        match all.iter().filter_map(|ranges| ranges.reach(from)).max() {
+        match all.iter().filter_map(|ranges| ranges.borrow().reach(from)).max() {
             None => return false,
             Some(Reach::Open) => return true,
             Some(Reach::To(reach)) if end.as_ref().is_some_and(|end| end <= reach) => return true,
@@ -100,10 +102,10 @@ fn cover_part(all: &[&Ranges], key: &[u8], range_end: &[u8]) -> bool {
 
 /// Whether all these keys are in the ranges, taken together. Goes from range to range, not from key to key: a lease may
 /// have many.
-pub(crate) fn cover_keys(all: &[&Ranges], keys: &OrdSet<Bytes>) -> bool {
+pub(crate) fn cover_keys(all: &[impl Borrow<Ranges>], keys: &OrdSet<Bytes>) -> bool {
     let mut next = keys.get_min();
     while let Some(key) = next {
-        match all.iter().filter_map(|ranges| ranges.reach(key)).max() {
+        match all.iter().filter_map(|ranges| ranges.borrow().reach(key)).max() {
             None => return false,
             Some(Reach::Open) => return true,
             Some(Reach::To(reach)) => next = keys.range::<_, Bytes>(reach..).next(),

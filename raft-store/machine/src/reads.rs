@@ -45,7 +45,20 @@ impl Machine {
         let (auth, audit) = (Auth::default(), Audit::default());
         let leases = leases.into();
         let (level, known) = (Level::default(), OrdMap::new());
-        Self { store, cluster_id, leases, removed, catalog, alarms, trust, auth, audit, level, known }
+        Self {
+            store,
+            cluster_id,
+            leases,
+            removed,
+            catalog,
+            alarms,
+            trust,
+            auth,
+            audit,
+            level,
+            known,
+            rules: crate::Rules::default(),
+        }
     }
 
     /// Reads a range, however large.

@@ -130,4 +130,12 @@ pub enum Refusal {
         /// How many there can be.
         max: u64,
     },
+    /// PERMISSION_DENIED, ours: see [`crate::Right`].
+    #[error("permission denied for {mount}: {reason}")]
+    MountRight {
+        /// The mount that was to be changed.
+        mount: String,
+        /// Which right is missing.
+        reason: String,
+    },
 }

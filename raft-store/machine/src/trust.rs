@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{LogIndex, Machine, Member, MemberAdd, NodeId, Refusal, Response, member};
+use crate::{LogIndex, Machine, Member, MemberAdd, NodeId, Refusal, Response, Rules, member};
 
 /// A token's number, random.
 pub type TokenId = u64;
@@ -214,8 +214,11 @@ impl Token {
         }
     }
 
-    fn is_open(&self, now_ms: u64) -> bool {
-        self.check(now_ms).is_ok()
+    fn check_by(&self, rules: Rules, now_ms: u64) -> Result<(), TrustRefusal> {
+        match self.check(now_ms) {
+            Err(TrustRefusal::TokenOfTheFuture { .. }) if rules == Rules::FirstRelease => Ok(()),
+            checked => checked,
+        }
     }
 }
 
@@ -236,7 +239,7 @@ impl Machine {
                     ends_ms: *ends_ms,
                     state: TokenState::Open,
                 };
-                Arc::make_mut(&mut self.trust).create(*id, token)?;
+                Arc::make_mut(&mut self.trust).create(*id, token, self.rules)?;
                 Ok(Response::Done)
             }
             TrustCommand::TokenRevoke { id, now_ms } => {
@@ -273,7 +276,7 @@ impl Machine {
             // The answer to its first request was lost.
             return Ok(Response::Member(member.clone()));
         }
-        token.check(join.now_ms)?;
+        token.check_by(self.rules, join.now_ms)?;
         let learner = token.learner;
         let (name, urls) = (&join.add.name, &join.add.peer_urls);
         let announced = members.iter().find(|member| {
@@ -293,7 +296,7 @@ impl Machine {
 }
 
 impl Trust {
-    fn create(&mut self, id: TokenId, token: Token) -> Result<(), TrustRefusal> {
+    fn create(&mut self, id: TokenId, token: Token, rules: Rules) -> Result<(), TrustRefusal> {
         if self.tokens.contains_key(&id) {
             return Err(TrustRefusal::TokenExists);
         }
@@ -301,7 +304,7 @@ impl Trust {
             return Err(TrustRefusal::TokenTtl);
         }
         if self.tokens.len() >= TOKENS_MAX {
-            let ended = self.tokens.iter().filter(|(_, token_then)| !token_then.is_open(token.made_ms));
+            let ended = self.tokens.iter().filter(|(_, token_then)| token_then.check_by(rules, token.made_ms).is_err());
             let oldest = ended.min_by_key(|(id, token)| (token.made_ms, **id)).map(|(id, _)| *id);
             self.tokens.remove(&oldest.ok_or(TrustRefusal::TooManyTokens)?);
         }

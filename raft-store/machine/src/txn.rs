@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use crate::{
-    Compare, CompareResult, CompareTarget, Op, Refusal, TxnRequest,
+    Compare, CompareResult, CompareTarget, Op, Refusal, Rules, TxnRequest,
     budget::Budget,
+    first_release,
     mvcc::{Mvcc, Pair},
     ranges::Ranges,
     span::Span,
@@ -25,10 +26,17 @@ impl TxnRequest {
     /// # Errors
     /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
-        Count::default().add(self)?;
+        self.check_by(Rules::OfLevel)
+    }
+
+    pub(crate) fn check_by(&self, rules: Rules) -> Result<(), Refusal> {
+        match rules {
+            Rules::OfLevel => Count::default().add(self)?,
+            Rules::FirstRelease => first_release::check_txn_size(self)?,
+        }
         check_ops(self)?;
-        check_intervals(&self.success)?;
-        check_intervals(&self.failure)?;
+        check_intervals(&self.success, rules)?;
+        check_intervals(&self.failure, rules)?;
         Ok(())
     }
 }
@@ -96,17 +104,17 @@ impl<'a> Written<'a> {
 }
 
 /// No key may be changed twice on one path (etcd's `checkIntervals`).
-fn check_intervals(ops: &[Op]) -> Result<Written<'_>, Refusal> {
+fn check_intervals(ops: &[Op], rules: Rules) -> Result<Written<'_>, Refusal> {
     let mut written = Written::default();
     for op in ops {
         if let Op::Delete(d) = op {
-            written.deletes.add(&d.key, &d.range_end);
+            rules.spans(Span { start: &d.key, end: &d.range_end }).for_each(|it| written.deletes.add(it.start, it.end));
         }
     }
     for op in ops {
         let Op::Txn(inner) = op else { continue };
         // Only one of both branches is carried out: they may write the same keys.
-        let (mut either, other) = (check_intervals(&inner.success)?, check_intervals(&inner.failure)?);
+        let (mut either, other) = (check_intervals(&inner.success, rules)?, check_intervals(&inner.failure, rules)?);
         either.puts.extend(other.puts);
         either.puts.into_iter().try_for_each(|key| written.put(key))?;
         written.deletes.add_all(&either.deletes);
@@ -121,9 +129,10 @@ fn check_intervals(ops: &[Op]) -> Result<Written<'_>, Refusal> {
 }
 
 /// Whether a comparison holds for every key of its range.
-pub(crate) fn holds(store: &Mvcc, compare: &Compare, budget: &mut Budget) -> Result<bool, Refusal> {
+pub(crate) fn holds(store: &Mvcc, compare: &Compare, rules: Rules, budget: &mut Budget) -> Result<bool, Refusal> {
     let mut any = false;
-    for pair in store.newest(Span { start: &compare.key, end: &compare.range_end }) {
+    let spans = rules.spans(Span { start: &compare.key, end: &compare.range_end });
+    for pair in spans.flat_map(|span| store.newest(span)) {
         budget.look()?;
         any = true;
         if !holds_for(Some(pair), compare) {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, HOOKS_KEY, Hook, Level, Mount, Op, PutRequest, Refusal, Setting, TxnRequest,
+    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest,
     schema::{self, Kind},
 };
 
@@ -30,34 +30,38 @@ impl Command {
             _ => Ok(()),
         }
     }
+}
 
-    /// Refuses settings of mounts that this version would not make anything of. `apply` does not look at them: what it
-    /// refuses all versions must refuse.
+impl Machine {
+    /// Checks the values that a command writes below `autoradio/`, before it is proposed. `apply` does not check them,
+    /// because every version must reject the same entries.
     ///
     /// # Errors
-    /// [`Refusal::Invalid`].
-    pub fn check_values(&self) -> Result<(), Refusal> {
-        self.each_put(&mut |put| if put.ignore_value { Ok(()) } else { check(&put.key, &put.value) })
+    /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
+    pub fn check_values(&self, command: &Command) -> Result<(), Refusal> {
+        command.each_put(&mut |put| match schema::kind(&put.key) {
+            _ if put.ignore_value => Ok(()),
+            Ok(Kind::Mount(name)) => self.check_mount(&name, &put.value),
+            _ => check(&put.key, &put.value),
+        })
     }
 
-    /// Refuses values that not every member of a cluster at this level can read.
-    ///
-    /// # Errors
-    /// [`Refusal::LevelTooLow`].
-    pub fn check_values_at(&self, level: Level) -> Result<(), Refusal> {
-        self.each_put(&mut |put| {
-            let Ok(Kind::Mount(_)) = schema::kind(&put.key) else { return Ok(()) };
-            let has_files = Mount::from_json(&put.value).is_ok_and(|mount| mount.files().next().is_some());
-            let needed = if has_files { Level::SECOND } else { Level::FIRST };
-            if needed > level { Err(Refusal::LevelTooLow { needed, level }) } else { Ok(()) }
-        })
+    fn check_mount(&self, name: &MountName, value: &[u8]) -> Result<(), Refusal> {
+        let key = name.key();
+        let stored = self.store.get(&key).map_or(&b""[..], |pair| pair.value);
+        let mount = Mount::written(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
+        // A mount that exists keeps its path, even if that was reserved later.
+        let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
+        new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))?;
+        let needed = if mount.files().next().is_some() { Level::SECOND } else { Level::FIRST };
+        if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
     }
 }
 
-/// Whether this version makes something of what is written under a key.
+/// Checks that this version can use a stored value. A mount may have fields of a later version.
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     match schema::kind(key)? {
-        Kind::Mount(_) => Mount::written(value).map(drop).map_err(|reason| schema::invalid(key, reason)),
+        Kind::Mount(_) => Mount::written(value, value).map(drop).map_err(|reason| schema::invalid(key, reason)),
         Kind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
             Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
         }
@@ -70,7 +74,7 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
 }
 
 /// An object's members by name: written in the same order whatever version knows which of them.
-type Object = BTreeMap<String, Value>;
+pub(crate) type Object = BTreeMap<String, Value>;
 
 pub(crate) fn object(value: &impl Serialize) -> Object {
     let value = serde_json::to_value(value).expect("it is plain data");
@@ -92,6 +96,58 @@ pub(crate) fn changed(stored: &[u8], before: &impl Serialize, after: &impl Seria
     let Ok(mut written) = serde_json::from_slice::<Object>(stored) else { return bytes(&after) };
     written.extend(after.into_iter().filter(|(name, value)| before.get(name) != Some(value)));
     bytes(&written)
+}
+
+/// The JSON of `after`, plus the fields of `stored` that were lost when it was parsed into `before`. Unlike [`changed`],
+/// which is a rule of `apply`, this also keeps unknown fields inside an object that changed.
+pub(crate) fn keeping_unknown_fields(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
+    let [before, mut after] =
+        [serde_json::to_value(before), serde_json::to_value(after)].map(|value| value.expect("it is plain data"));
+    if let Ok(stored) = serde_json::from_slice(stored) {
+        copy_unknown_fields(&stored, &before, &mut after);
+    }
+    after.to_string().into()
+}
+
+fn copy_unknown_fields(stored: &Value, before: &Value, after: &mut Value) {
+    match (stored, before, after) {
+        (Value::Object(stored), Value::Object(before), Value::Object(after)) => {
+            for (name, stored) in stored {
+                match (before.get(name), after.get_mut(name)) {
+                    (Some(before), Some(after)) => copy_unknown_fields(stored, before, after),
+                    (None, None) => drop(after.insert(name.clone(), stored.clone())),
+                    // The edit removed or added it.
+                    (Some(_), None) | (None, Some(_)) => {}
+                }
+            }
+        }
+        // An element that the edit did not change may have moved.
+        (Value::Array(stored), Value::Array(before), Value::Array(after)) => {
+            for after in after {
+                if let Some((stored, before)) = stored.iter().zip(before).find(|(_, before)| *before == after) {
+                    copy_unknown_fields(stored, before, after);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+impl Machine {
+    /// Adds to a put of a mount or of the webhooks the stored fields that this version does not know. For edits that
+    /// parse the stored value, change it and write it back.
+    pub fn keep_unknown_fields(&self, put: &mut PutRequest) {
+        let Some(stored) = self.store.get(&put.key).map(|pair| pair.value) else { return };
+        if put.key == HOOKS_KEY {
+            if let (Ok(before), Ok(after)) = (Hook::list_from_json(stored), Hook::list_from_json(&put.value)) {
+                put.value = keeping_unknown_fields(stored, &before, &after);
+            }
+        } else if let Ok(Kind::Mount(_)) = schema::kind(&put.key)
+            && let (Ok(before), Ok(after)) = (Mount::from_json(stored), Mount::from_json(&put.value))
+        {
+            put.value = keeping_unknown_fields(stored, &before, &after);
+        }
+    }
 }
 
 #[cfg(test)]

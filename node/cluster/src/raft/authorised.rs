@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_machine::{Asked, AuthRefusal, Command, Credentials, Machine, Refusal, TokenHash, Who};
+use autoradio_machine::{Asked, AuthRefusal, Command, Credentials, Machine, MountName, Refusal, Right, TokenHash, Who};
 use autoradio_process::backoff::Backoff;
 use autoradio_store::{ConsensusError, Proposed};
 
@@ -53,8 +53,6 @@ impl RaftHandle {
     pub fn propose_as<'a>(&'a self, asker: &'a Asker, command: Command) -> BoxFuture<'a, Result<Proposed, RaftError>> {
         Box::pin(async move {
             command.check().map_err(refused)?;
-            value_check::check(&command).map_err(refused)?;
-            command.check_values_at(self.read(Machine::level)).map_err(refused)?;
             let who = self.permit(asker, &command).await?;
             let mut asked = Command::As(Box::new(Asked { caller: asker.caller(who), command }));
             let (deadline, mut backoff) = (Instant::now() + PROPOSE_TIMEOUT, Backoff::new(AGAIN.0, AGAIN.1));
@@ -77,18 +75,36 @@ impl RaftHandle {
         })
     }
 
-    /// Who this is, if they may have a command carried out. What this node has not heard of yet may permit it: before it
-    /// refuses, it waits until it has all that there is.
+    /// Checks a right that an order about `mount` needs, for orders that change nothing in the store.
+    ///
+    /// # Errors
+    /// [`Refusal::MountRight`]; `InvalidToken`.
+    pub async fn permit_right(&self, asker: &Asker, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+        let permit = |machine: &Machine, who: &Who| {
+            machine.permit_right(who, mount, right)?;
+            asker.permit_in_scope(machine, mount, right)
+        };
+        self.read_as(asker, permit).await
+    }
+
+    /// Identifies the caller, and checks their rights and the values that they write. The commands of all interfaces
+    /// pass through here (invariant 12). This node's state may lag, so it catches up before it denies a right.
     async fn permit(&self, asker: &Asker, command: &Command) -> Result<Who, RaftError> {
         self.await_token(asker).await;
         let look = || {
             self.read(|machine| {
                 let who = machine.identify(&asker.credentials)?;
-                machine.permit_command(&who, command).map(|()| who)
+                machine.permit_command(&who, command)?;
+                value_check::check(machine, command)?;
+                machine.permit_mount_changes(&who, command)?;
+                machine.each_mount_right(command, |mount, right| asker.permit_in_scope(machine, mount, right))?;
+                Ok(who)
             })
         };
         let who = match look() {
             Ok(who) => who,
+            // A wrong value is rejected without a majority too.
+            Err(refusal @ Refusal::Invalid { .. }) => return Err(refused(refusal)),
             Err(_) => {
                 self.barrier().await?;
                 look().map_err(refused)?

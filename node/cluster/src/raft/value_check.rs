@@ -1,7 +1,7 @@
 //! What somebody writes below `autoradio/`, by whatever way: checked before it is proposed, since `apply` takes it as it comes. What
 //! checking a password's hash may cost is bounded: every source that logs in has it checked.
 
-use autoradio_machine::{Command, MOUNTS_PREFIX, PutRequest, Refusal};
+use autoradio_machine::{Command, MOUNTS_PREFIX, Machine, PutRequest, Refusal};
 use serde::Deserialize;
 
 use crate::password;
@@ -12,8 +12,8 @@ struct Written {
 }
 
 /// Refuses a command that would write what no node makes anything of, or a hash that is not checked here.
-pub(super) fn check(command: &Command) -> Result<(), Refusal> {
-    command.check_values()?;
+pub(super) fn check(machine: &Machine, command: &Command) -> Result<(), Refusal> {
+    machine.check_values(command)?;
     command.each_put(&mut check_put)
 }
 
@@ -42,6 +42,7 @@ mod tests {
             let value = format!(r#"{{"username":"source","password_hash":"{hash}"}}"#).into();
             PutRequest { key: key.to_owned().into(), value, ..PutRequest::default() }
         };
+        let check = |command: &Command| check(&Machine::default(), command);
         let (mount, endless) = ("autoradio/mounts/a", "m=65536,t=4294967295,p=1");
         assert_eq!(check(&Command::Put(put(mount, "m=19456,t=2,p=1"))), Ok(()));
         assert_eq!(check(&Command::Put(put("elsewhere", endless))), Ok(()));

@@ -78,6 +78,9 @@ fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<S
         if present.is_some() && request.only_new {
             continue;
         }
+        if present.is_none() {
+            name.check_not_reserved().map_err(|why| unfit(&name, &why))?;
+        }
         let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
         let new = as_wanted(old.clone(), wanted, &request.known_settings).map_err(|why| unfit(&name, &why))?;
         if new != old {

@@ -1,7 +1,7 @@
 //! Icecast's commands below `/admin`.
 
 use autoradio_cluster::caller::Asker;
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, Right};
 use autoradio_policy::{
     fallback,
     panel::{
@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use tonic::Status;
 
 use super::{Call, Page, listeners, login::login, no_source};
-use crate::admin::{djs, mounts};
+use crate::admin::{djs, error::from_refusal, mounts};
 
 const READING: [&str; 3] = ["stats", "listmounts", "listclients"];
 const CHANGING: [&str; 4] = ["killsource", "killclient", "moveclients", "fallbacks"];
@@ -35,7 +35,7 @@ pub(super) async fn serve(call: &Call, command: &str) -> Page {
         ("listclients", Some(mount)) => icecast::clients(&call.station(mount)?, &listeners::list(call, mount).await),
         ("killsource", Some(mount)) => kill_source(call, &login.asker, mount).await?,
         ("killclient", Some(mount)) => kill_client(call, mount, "id").await?,
-        ("moveclients", Some(mount)) => move_clients(call, mount).await?,
+        ("moveclients", Some(mount)) => move_clients(call, &login.asker, mount).await?,
         (_, Some(mount)) => set_fallback(call, &login.asker, mount).await?,
     };
     Ok((XML, body))
@@ -70,10 +70,12 @@ pub(super) async fn kill_client(call: &Call, mount: &MountName, parameter: &str)
     Ok(response(&format!("Client {id} {}", if is_done { "removed" } else { "not found" }), is_done))
 }
 
-async fn move_clients(call: &Call, mount: &MountName) -> Result<String, Status> {
+async fn move_clients(call: &Call, asker: &Asker, mount: &MountName) -> Result<String, Status> {
     let other = call.head.parameter("destination").ok_or_else(|| missing("destination"))?;
     let other = MountName::parse(other).map_err(Status::invalid_argument)?;
     let destination = call.station(&other).map_err(|_| Status::invalid_argument("No such destination"))?;
+    let permitted = call.context.raft.permit_right(asker, mount, &Right::UseMount(other.to_string())).await;
+    permitted.map_err(|refusal| from_refusal(&refusal))?;
     if let Some(why) = call.station(mount)?.cannot_move_to(&destination) {
         return Err(Status::failed_precondition(why));
     }

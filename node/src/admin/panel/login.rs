@@ -44,8 +44,10 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         }
         let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
+            let same = call.view.catalog.mounts.iter().filter(|(_, other)| other.password_hash == mount.password_hash);
+            let scope = same.map(|(name, _)| name.clone()).collect();
             return Ok(Login {
-                asker: Asker::trusted(format!("panel of {name}"), from.to_string()),
+                asker: Asker::trusted(format!("panel of {name}"), from.to_string()).limited_to(scope),
                 mounts: his()
                     .filter(|(_, other)| other.password_hash == mount.password_hash)
                     .map(|(name, _)| (*name).clone())

@@ -72,6 +72,13 @@ async fn a_password_opens_its_own_mounts_and_no_others() {
             assert!(answer.contains(status), "{page}: {answer}");
         }
     }
+    for who in [&other, &operator] {
+        for page in ["/admin/fallbacks?mount=/dj/x&fallback=/live", "/admin/moveclients?mount=/dj/x&destination=/live"]
+        {
+            let answer = ask_as(context, who, page).await;
+            assert!(answer.contains(" 403 ") && answer.contains("using /live"), "{page}: {answer}");
+        }
+    }
     let linked = Mounted { login: format!("{}\r\nSec-Fetch-Site: cross-site", owner.login) };
     assert!(ask_as(context, &linked, "/admin/killsource?mount=/dj/x").await.contains(" 403 "));
     cluster.shutdown().await;

@@ -170,6 +170,7 @@ impl Auth {
     }
 
     fn grant_role(&mut self, user: &str, role: &str) -> Done {
+        let roles_max = if self.rules.has_limits() { USER_ROLES_MAX } else { usize::MAX };
         // The role root need not have been added.
         let is_there = role == ROOT || self.state.roles.contains_key(role);
         let user = self.user_mut(user)?;
@@ -179,7 +180,7 @@ impl Auth {
         if user.roles.contains(role) {
             return Ok(());
         }
-        check_room("roles of the user", user.roles.len(), USER_ROLES_MAX)?;
+        check_room("roles of the user", user.roles.len(), roles_max)?;
         user.roles.insert(role.to_owned());
         self.changed()
     }
@@ -225,7 +226,7 @@ impl Auth {
         }
         let of = |key: &Bytes, range_end: &Bytes| PERMISSION_BYTES + key.len() + range_end.len();
         let all = self.state.roles.values().flat_map(BTreeMap::keys).map(|(key, range_end)| of(key, range_end));
-        if all.sum::<usize>() + of(key, range_end) > PERMISSION_BYTES_MAX {
+        if self.rules.has_limits() && all.sum::<usize>() + of(key, range_end) > PERMISSION_BYTES_MAX {
             return Err(AuthRefusal::Full { what: "bytes of permissions".into(), max: PERMISSION_BYTES_MAX as u64 });
         }
         let place = (key.clone(), range_end.clone());

@@ -3,8 +3,9 @@
 
 use super::{Auth, AuthRefusal, Credentials, User, Who};
 use crate::{
-    Command, DeleteRequest, LeaseId, Machine, Op, PutRequest, Refusal, TxnRequest,
+    Command, DeleteRequest, LeaseId, Machine, Op, PutRequest, Refusal, Rules, TxnRequest,
     ranges::{cover, cover_keys},
+    span::Span,
 };
 
 /// What somebody wants to do, besides commands.
@@ -57,10 +58,10 @@ impl Auth {
     }
 
     fn key_range(&self, who: &Who, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
-        match self.bound(who)? {
-            Some(user) if !cover(&self.allowed(user, write), key, end) => Err(denied(AuthRefusal::Denied)),
-            _ => Ok(()),
-        }
+        let Some(user) = self.bound(who)? else { return Ok(()) };
+        let allowed = self.allowed(user, write);
+        let is_covered = self.rules.spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
+        if is_covered { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
     fn root(&self, who: &Who) -> Result<(), Refusal> {
@@ -193,6 +194,10 @@ impl Machine {
 
     /// All keys of a lease. One that there is not has none.
     fn permit_keys(&self, who: &Who, id: LeaseId, write: bool) -> Result<(), Refusal> {
+        // The first release did not compare root's auth revision here.
+        if self.rules == Rules::FirstRelease && self.auth.root(who).is_ok() {
+            return Ok(());
+        }
         let Some(lease) = self.leases.get(&id).filter(|lease| !lease.keys.is_empty()) else { return Ok(()) };
         match self.auth.bound(who)? {
             Some(user) if !cover_keys(&self.auth.allowed(user, write), &lease.keys) => Err(denied(AuthRefusal::Denied)),

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
 
 /// As `user`, who is known as of now.
-fn by(run: &Run, user: &str, command: Command) -> Command {
+pub(crate) fn by(run: &Run, user: &str, command: Command) -> Command {
     let who = Who::User { name: user.into(), auth_revision: run.machine.auth_revision() };
     asked(who, command)
 }
@@ -15,20 +15,20 @@ fn asked(who: Who, command: Command) -> Command {
     Command::As(Box::new(Asked { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
 }
 
-fn grant(role: &str, kind: PermissionKind, key: &str, end: &str) -> AuthCommand {
+pub(crate) fn grant(role: &str, kind: PermissionKind, key: &str, end: &str) -> AuthCommand {
     let permission = Permission { kind, key: bytes(key), range_end: bytes(end) };
     AuthCommand::RoleGrant { role: role.into(), permission }
 }
 
-fn add_user(name: &str) -> AuthCommand {
+pub(crate) fn add_user(name: &str) -> AuthCommand {
     AuthCommand::UserAdd { name: name.into(), password_hash: Some("$argon2id$".into()) }
 }
 
-fn give(user: &str, role: &str) -> AuthCommand {
+pub(crate) fn give(user: &str, role: &str) -> AuthCommand {
     AuthCommand::UserGrant { user: user.into(), role: role.into() }
 }
 
-fn role(role: &str) -> AuthCommand {
+pub(crate) fn role(role: &str) -> AuthCommand {
     AuthCommand::RoleAdd { role: role.into() }
 }
 

@@ -78,7 +78,8 @@ fn what_is_not_right_below_autoradio_is_refused() {
         leased("autoradio/origins/live.ogg", &claim),
     ] {
         let command = Command::Put(bad.clone());
-        let refused = command.check_values().and_then(|()| run.apply(command).result.map(drop)).unwrap_err();
+        let refused =
+            run.machine.check_values(&command).and_then(|()| run.apply(command).result.map(drop)).unwrap_err();
         assert!(matches!(refused, Refusal::Invalid { .. }), "{bad:?}: {refused}");
     }
     run.ok(Command::Put(put("autoradio/mounts/live.ogg", MOUNT)));

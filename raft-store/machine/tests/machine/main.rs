@@ -7,7 +7,9 @@ mod auth;
 mod catalog;
 mod costs;
 mod faults;
+mod first_release;
 mod model;
+mod mount_changes;
 mod own_keys;
 mod random;
 mod reborn;
@@ -62,6 +64,13 @@ impl Run {
 
     fn ok(&mut self, command: Command) -> Response {
         self.apply(command.clone()).result.unwrap_or_else(|e| panic!("{command:?}: {e}"))
+    }
+
+    fn raise(&mut self, level: autoradio_machine::Level) {
+        for id in self.machine.catalog().members.keys() {
+            self.ok(Command::MemberLevel { id: *id, level });
+        }
+        self.ok(Command::Raise { to: level });
     }
 
     fn keys(&self, request: &RangeRequest) -> Vec<String> {

@@ -1,0 +1,149 @@
+//! The rights that a change of a mount needs beyond write access to the mount itself.
+//!
+//! Every interface changes a mount by a put of its key, so this is the only place that decides (invariant 12). Only
+//! what a change adds needs a right: an operator can edit a mount on which an owner has made such settings.
+//!
+//! From level 3 on `apply` repeats the check, so that a write cannot restore a setting which an owner has just
+//! removed. The fields read here are therefore frozen, and a new one needs a new level.
+
+use serde::Deserialize;
+
+use crate::{
+    Access, AuthRefusal, Command, MOUNTS_PREFIX, Machine, MountName, Refusal, Who,
+    schema::{self, Kind},
+};
+
+/// A right that reaches beyond one mount.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Right {
+    /// To let a relay fetch from private addresses. Only owners have it.
+    PrivateAddresses,
+    /// To take a SHOUTcast stream id, which is unique in the cluster. It needs write access to all mounts.
+    StreamId,
+    /// To play or list this other mount. It needs read access to that mount.
+    UseMount(String),
+    /// To have the cluster create this other mount. It needs write access to that mount.
+    CreateMount(String),
+}
+
+impl Right {
+    /// The refusal for a change of `mount` by a caller who lacks this right.
+    #[must_use]
+    pub fn denied(&self, mount: &MountName) -> Refusal {
+        let reason = match self {
+            Self::PrivateAddresses => "only an owner may let a relay fetch from private addresses".to_owned(),
+            Self::StreamId => "only an owner or an operator of all mounts may set a stream id (sid)".to_owned(),
+            Self::UseMount(other) => format!("using {other} needs the right to read that mount"),
+            Self::CreateMount(other) => {
+                format!("HLS in AAC creates {other}, which needs the right to write that mount")
+            }
+        };
+        Refusal::MountRight { mount: mount.to_string(), reason }
+    }
+}
+
+/// The settings of a mount that affect more than the mount.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Reach {
+    relay: Option<RelayReach>,
+    sid: Option<u32>,
+    hls_aac: bool,
+    fallback: Vec<String>,
+    variants: Vec<String>,
+    transcode: Option<TranscodeReach>,
+}
+
+/// The order of the fields is that of [`crate::Relay`], because serde also reads a struct from an array.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RelayReach {
+    urls: Vec<String>,
+    #[serde(rename = "on_demand")]
+    _on_demand: bool,
+    allow_private: bool,
+}
+
+#[derive(Deserialize, PartialEq)]
+struct TranscodeReach {
+    source: String,
+}
+
+impl Reach {
+    fn private_urls(&self) -> &[String] {
+        self.relay.as_ref().filter(|relay| relay.allow_private).map_or(&[], |relay| &relay.urls)
+    }
+
+    /// The rights needed to change `before` into `self`.
+    fn rights_added_to(&self, before: &Self, mount: &MountName) -> Vec<Right> {
+        let mut rights = Vec::new();
+        if self.private_urls().iter().any(|url| !before.private_urls().contains(url)) {
+            rights.push(Right::PrivateAddresses);
+        }
+        if self.sid.is_some() && self.sid != before.sid {
+            rights.push(Right::StreamId);
+        }
+        if self.hls_aac && !before.hls_aac {
+            rights.push(Right::CreateMount(format!("{mount}.aac")));
+        }
+        let fallbacks = self.fallback.iter().filter(|it| it.starts_with('/') && !before.fallback.contains(it));
+        let variants = self.variants.iter().filter(|it| !before.variants.contains(it));
+        let source = self.transcode.iter().filter(|_| self.transcode != before.transcode).map(|made| &made.source);
+        let others = fallbacks.chain(variants).chain(source).filter(|other| *other != mount.as_str());
+        rights.extend(others.cloned().map(Right::UseMount));
+        rights
+    }
+}
+
+impl Machine {
+    /// Calls `permit` for each right that the command's changes of mounts need, on either branch of a transaction.
+    ///
+    /// # Errors
+    /// The first error of `permit`; `Invalid` for a value from which the rights cannot be determined.
+    pub fn each_mount_right(
+        &self,
+        command: &Command,
+        mut permit: impl FnMut(&MountName, &Right) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
+        command.each_put(&mut |put| {
+            let Ok(Kind::Mount(mount)) = schema::kind(&put.key) else { return Ok(()) };
+            if put.ignore_value {
+                return Ok(());
+            }
+            let after: Reach = serde_json::from_slice(&put.value)
+                .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;
+            let before = self.store.get(&put.key).and_then(|pair| serde_json::from_slice(pair.value).ok());
+            after.rights_added_to(&before.unwrap_or_default(), &mount).iter().try_for_each(|it| permit(&mount, it))
+        })
+    }
+
+    /// Checks that `who` has the rights for all changes of mounts in a command.
+    ///
+    /// # Errors
+    /// [`Refusal::MountRight`], or as [`Machine::each_mount_right`].
+    pub fn permit_mount_changes(&self, who: &Who, command: &Command) -> Result<(), Refusal> {
+        if self.permit(who, Access::Root).is_ok() {
+            return Ok(());
+        }
+        self.each_mount_right(command, |mount, right| self.permit_right(who, mount, right))
+    }
+
+    /// Checks that `who` may use one right for `mount`.
+    ///
+    /// # Errors
+    /// [`Refusal::MountRight`]; an [`AuthRefusal`] if the caller is not logged in.
+    pub fn permit_right(&self, who: &Who, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+        let key = |path: &str| format!("{MOUNTS_PREFIX}{path}").into_bytes();
+        let permitted = match right {
+            Right::PrivateAddresses => self.permit(who, Access::Root),
+            // `0` follows `/`.
+            Right::StreamId => self.permit(who, Access::Write(&key("/"), &key("0"))),
+            Right::UseMount(other) => self.permit(who, Access::Read(&key(other), b"")),
+            Right::CreateMount(other) => self.permit(who, Access::Write(&key(other), b"")),
+        };
+        permitted.map_err(|refusal| match refusal {
+            Refusal::Auth(AuthRefusal::Denied) => right.denied(mount),
+            other => other,
+        })
+    }
+}

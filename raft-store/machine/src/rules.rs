@@ -1,0 +1,61 @@
+//! Which rules `apply` uses for a log entry.
+//!
+//! An entry must give the same result in every version (invariant 6). Since feature levels exist, the cluster's
+//! [`Level`] selects the rules. The first release had no levels and other rules, so its entries are marked when its
+//! data folder is opened, and they keep the mark when they are replicated.
+
+use crate::{Budget, Level, span::Span};
+
+/// The rules that were in force when an entry was committed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rules {
+    /// The rules of the cluster's [`Level`] at that point of the log.
+    #[default]
+    OfLevel,
+    /// The rules of the first release: see `first_release.rs`.
+    FirstRelease,
+}
+
+impl Rules {
+    /// Whether the limits on leases, alarms, roles and permissions apply. The first release had none of them.
+    pub(crate) fn has_limits(self) -> bool {
+        self == Self::OfLevel
+    }
+
+    pub(crate) fn budget(self) -> Budget {
+        if self.has_limits() { Budget::COMMAND } else { Budget::new(usize::MAX, usize::MAX) }
+    }
+
+    /// Spans, in key order, that together hold the keys which `span` means under these rules.
+    pub(crate) fn spans(self, span: Span<'_>) -> impl Iterator<Item = Span<'_>> {
+        let (first, second) = match self {
+            Self::OfLevel => (span, None),
+            Self::FirstRelease => crate::first_release::split_at_own_keys(span),
+        };
+        std::iter::once(first).chain(second)
+    }
+}
+
+/// Whether `apply` rejects a mount at this path.
+///
+/// Below level 3 it rejected the paths that were reserved then. Logs contain such rejected writes, so this record of
+/// past behaviour must never change. The paths that are reserved today are in `reserved.rs`.
+pub(crate) fn rejects_mount_path(level: Level, path: &str) -> bool {
+    const FOLDERS: [&str; 11] = [
+        "/_stream",
+        "/admin",
+        "/admin.cgi",
+        "/metrics",
+        "/healthz",
+        "/status.json",
+        "/status-json.xsl",
+        "/.well-known",
+        "/api",
+        "/static",
+        "/favicon.ico",
+    ];
+    const SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
+    level < Level::THIRD
+        && (FOLDERS.iter().any(|folder| crate::reserved::is_within(path, folder))
+            || SUFFIXES.iter().any(|suffix| path.ends_with(suffix)))
+}

@@ -1,0 +1,138 @@
+//! What a change of a mount needs, and what it keeps.
+
+use autoradio_machine::*;
+use serde_json::{Value, json};
+
+use crate::{
+    Run,
+    auth::{add_user, by, give, grant, role},
+    cluster, put, txn,
+};
+
+const OWN: &str = "autoradio/mounts/dj/a";
+
+fn mount(mut settings: Value) -> String {
+    settings["username"] = "source".into();
+    settings["password_hash"] = "$argon2id$x".into();
+    settings.to_string()
+}
+
+/// `dj` operates the mounts below `/dj/`, and `all` operates every mount.
+fn station() -> Run {
+    let mut run = cluster();
+    let mut commands = vec![add_user("root"), give("root", "root")];
+    for (name, key, end) in
+        [("dj", "autoradio/mounts/dj/", "autoradio/mounts/dj0"), ("all", "autoradio/mounts/", "autoradio/mounts0")]
+    {
+        commands.extend([
+            add_user(name),
+            role(name),
+            give(name, name),
+            grant(name, PermissionKind::ReadWrite, key, end),
+        ]);
+    }
+    commands.into_iter().chain([AuthCommand::Enable]).for_each(|command| drop(run.ok(Command::Auth(command))));
+    run.raise(Level::THIRD);
+    run
+}
+
+fn may_write(run: &Run, user: &str, settings: &Value) -> bool {
+    let write = put(OWN, &mount(settings.clone()));
+    let nested = Op::Txn(TxnRequest { success: vec![Op::Put(write.clone())], ..TxnRequest::default() });
+    let [plain, in_txn] = [Command::Put(write), txn(vec![], vec![nested], vec![])].map(|command| {
+        match run.machine.clone().apply(99, &by(run, user, command)).result {
+            Ok(_) => true,
+            Err(Refusal::MountRight { .. }) => false,
+            Err(other) => panic!("{settings}: {other}"),
+        }
+    });
+    assert_eq!(plain, in_txn);
+    plain
+}
+
+#[test]
+fn settings_that_reach_beyond_a_mount_need_the_matching_right() {
+    let run = station();
+    for (settings, users) in [
+        (json!({"relay": {"urls": ["http://10.0.0.1/"], "allow_private": true}}), "root"),
+        (json!({"relay": [["http://10.0.0.1/"], false, true]}), "root"),
+        (json!({"sid": 1}), "root all"),
+        (json!({"fallback": ["silence", "/main"]}), "root all"),
+        (json!({"variants": ["/main"]}), "root all"),
+        (json!({"transcode": {"source": "/main", "codec": "mp3"}}), "root all"),
+        (json!({"relay": {"urls": ["http://example.org/"]}, "fallback": ["/dj/b", "file:a"]}), "root all dj"),
+        (json!({"hls_aac": true}), "root all dj"),
+    ] {
+        let permitted: Vec<_> = ["root", "all", "dj"].into_iter().filter(|it| may_write(&run, it, &settings)).collect();
+        assert_eq!(permitted.join(" "), users, "{settings}");
+    }
+}
+
+#[test]
+fn an_operator_keeps_what_an_owner_set_but_cannot_extend_or_restore_it() {
+    let mut run = station();
+    let granted =
+        json!({"relay": {"urls": ["http://10.0.0.1/"], "allow_private": true}, "sid": 2, "variants": ["/main"]});
+    run.ok(by(&run, "root", Command::Put(put(OWN, &mount(granted.clone())))));
+    let with = |pointer: &str, value: Value| {
+        let mut settings = granted.clone();
+        *settings.pointer_mut(pointer).unwrap() = value;
+        settings
+    };
+    assert!(may_write(&run, "dj", &with("/sid", Value::Null)));
+    assert!(!may_write(&run, "dj", &with("/sid", json!(1))));
+    assert!(!may_write(&run, "dj", &with("/relay/urls/0", json!("http://10.0.0.2/"))));
+    run.ok(by(&run, "root", Command::Put(put(OWN, &mount(json!({}))))));
+    assert!(!may_write(&run, "dj", &granted));
+}
+
+#[test]
+fn an_edit_keeps_unknown_fields_at_every_depth() {
+    let mut run = cluster();
+    let dj = |colour: &str| json!({"password_hash": "$argon2id$x", "priority": 1, "colour": colour});
+    let stored = json!({
+        "record": {"days": 7},
+        "title": "old",
+        "relay": {"urls": ["http://a/"], "retries": 3},
+        "djs": {"anna": dj("red"), "ben": dj("blue")},
+    });
+    run.ok(Command::Put(put(OWN, &mount(stored))));
+    let mut edited = Mount::clone(run.machine.catalog().mounts.values().next().unwrap());
+    edited.title = None;
+    edited.relay.as_mut().unwrap().on_demand = true;
+    edited.djs.remove("ben");
+    let mut write = PutRequest { value: edited.to_json(), ..put(OWN, "") };
+    run.machine.keep_unknown_fields(&mut write);
+
+    let written: Value = serde_json::from_slice(&write.value).unwrap();
+    assert_eq!(Mount::from_json(&write.value).unwrap(), edited);
+    let kept =
+        ["/record/days", "/relay/retries", "/djs/anna/colour", "/djs/ben"].map(|it| written.pointer(it).cloned());
+    assert_eq!(kept, [Some(json!(7)), Some(json!(3)), Some(json!("red")), None]);
+    assert_eq!(run.machine.check_values(&Command::Put(write)), Ok(()));
+    for typed in [json!({"recrod": {"days": 7}}), json!({"record": 8})] {
+        assert!(run.machine.check_values(&Command::Put(put(OWN, &mount(typed)))).is_err());
+    }
+    let restored = run.machine.reborn(8, &crate::member(9, "host9"));
+    assert_eq!(restored.catalog().mounts.len(), 1, "a restore keeps such a mount");
+}
+
+#[test]
+fn an_edit_of_the_webhooks_keeps_unknown_fields_of_the_others() {
+    let mut run = cluster();
+    let hook = |id: u64| json!({"id": id, "event": "title", "url": "http://a/", "secret": id});
+    run.ok(Command::Put(put(HOOKS_KEY, &json!([hook(1), hook(2)]).to_string())));
+    let mut write = PutRequest { value: Hook::list_to_json(&run.machine.catalog().hooks[1..]), ..put(HOOKS_KEY, "") };
+    run.machine.keep_unknown_fields(&mut write);
+    assert_eq!(serde_json::from_slice::<Value>(&write.value).unwrap(), json!([hook(2)]));
+}
+
+#[test]
+fn a_reserved_path_is_rejected_only_for_a_new_mount() {
+    let mut run = cluster();
+    let page = Command::Put(put("autoradio/mounts/player.js", &mount(json!({}))));
+    let user = Command::Put(put(OWN, &mount(json!({"fallback": ["/player.js"]}))));
+    assert!(run.machine.check_values(&page).is_err() && run.machine.check_values(&user).is_err());
+    run.ok(page.clone());
+    assert_eq!((run.machine.check_values(&page), run.machine.check_values(&user)), (Ok(()), Ok(())));
+}
