@@ -6,7 +6,7 @@ use autoradio_machine::NodeId;
 use autoradio_watched::News;
 use tokio::sync::watch;
 
-use crate::{RaftStatus, files};
+use crate::{Consensus, RaftStatus, files};
 
 const FORMAT: u8 = 1;
 const FILE: &str = "peers";
@@ -15,6 +15,14 @@ const FILE: &str = "peers";
 struct Known {
     format: u8,
     addresses: BTreeMap<String, String>,
+}
+
+impl Consensus {
+    /// The members' peer URLs when the node in `dir` last ran. Opens nothing else.
+    #[must_use]
+    pub fn last_known_peers(dir: &Path) -> BTreeMap<NodeId, String> {
+        read(dir)
+    }
 }
 
 /// The addresses in the file; none where it is missing or says nothing that this program understands.

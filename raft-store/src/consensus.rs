@@ -95,6 +95,8 @@ pub struct Consensus {
     /// Ends what runs beside openraft, and all calls.
     pub(crate) closing: CancellationToken,
     flusher: Arc<Mutex<Option<JoinHandle<()>>>>,
+    /// Whether the first release used this folder before.
+    pub is_upgraded_from_first_release: bool,
 }
 
 /// What was opened for a consensus to run on.
@@ -209,7 +211,7 @@ impl Consensus {
         let (machine, applied, chosen) = (state.machine(), state.reached(), Chosen::default());
         let (full_peers, closing) = (FullPeers::default(), CancellationToken::new());
         let (waits, fate, end, votes) = (log.waits(), log.fate(), log.end(), Votes::default());
-        let outdated = state.outdated.clone();
+        let (outdated, is_upgraded_from_first_release) = (state.outdated.clone(), log.is_upgraded_from_first_release());
         let quorum = Quorum::new(options, log.voted().map_err(|e| unusable(&options.dir, &e))?);
         let network = Network {
             transport: transport.clone(),
@@ -255,6 +257,7 @@ impl Consensus {
             full_peers,
             closing,
             flusher,
+            is_upgraded_from_first_release,
         };
         let (pulse, stand) = (vitals.hold("the leader's pulse"), vitals.hold("the task that misses a leader"));
         tokio::spawn(pulse.around(consensus.clone().pulse(options.heartbeat)));

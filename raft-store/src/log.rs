@@ -4,6 +4,7 @@
 //! checksum of ours, and a witness beside the disk tells whether it gives all that was durable once.
 
 mod check;
+mod first_release;
 mod record;
 
 use std::{
@@ -60,6 +61,7 @@ pub(crate) struct LogStore {
     end: End,
     /// Whom the vote is for that became durable last.
     kept_vote: Arc<Mutex<Option<Ballot>>>,
+    first_release: Arc<Mutex<Option<first_release::Boundary>>>,
 }
 
 /// The last entry of the log, also after that was closed. Clones are one.
@@ -93,6 +95,7 @@ impl LogStore {
             fate: LastProposal::default(),
             end: End::default(),
             kept_vote: Arc::default(),
+            first_release: Arc::default(),
         }
     }
 
@@ -178,6 +181,7 @@ impl LogStore {
 
     /// Writes entries; the first and the last of them.
     fn write_entries(&self, entries: impl IntoIterator<Item = Entry>) -> io::Result<Option<(LogId, LogId)>> {
+        self.finalize_first_release()?;
         let (mut cells, mut ends) = (Vec::new(), None);
         for entry in entries {
             let index = entry.log_id.index;
@@ -246,6 +250,7 @@ impl LogStore {
         if !bytes.is_empty() {
             entries.push(decode(&name, &bytes)?);
         }
+        self.mark_first_release(&mut entries);
         Ok(entries)
     }
 

@@ -149,6 +149,8 @@ pub(crate) fn state(
         let (dir, asked) = (dir.to_owned(), "nobody was asked".into());
         return Err(StoreError::SnapshotLost { dir, reason, at_least: purged.index, asked });
     }
+    let snapshot_format = kept.as_ref().and_then(|kept| kept.machine.first().copied());
+    log.find_first_release(snapshot_format).map_err(|error| fault(dir, error))?;
     let machine = |Kept { meta, machine }: Kept| {
         let machine = Machine::from_snapshot(&machine).map_err(|error| match error {
             SnapshotError::Newer { found, known } => StoreError::Newer { dir: dir.to_owned(), found, known },

@@ -105,8 +105,8 @@ impl StateMachine {
                             continue;
                         }
                     };
-                    for command in &commands {
-                        let applied = self.machine.apply(entry.log_id.index, command);
+                    for (rules, command) in &commands {
+                        let applied = self.machine.apply_by(*rules, entry.log_id.index, command);
                         events.extend(applied.events);
                         outcomes.push(Outcome { revision: applied.revision, result: applied.result });
                     }

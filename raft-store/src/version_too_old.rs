@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use autoradio_machine::{Command, Level, Machine};
+use autoradio_machine::{Command, Level, Machine, Rules};
 
 /// Why this node applies nothing more, once it is so. Clones are one.
 #[derive(Clone, Debug)]
@@ -40,14 +40,14 @@ impl Outdated {
     ///
     /// # Errors
     /// Where a later version proposed it: entries have checksums, so that nothing else makes one that cannot be read.
-    pub(crate) fn read(&self, command: &[u8]) -> Result<Command, String> {
-        let command = Command::decode(command).map_err(|error| too_old(&error.to_string()))?;
+    pub(crate) fn read(&self, command: &[u8]) -> Result<(Rules, Command), String> {
+        let (rules, command) = Command::decode_logged(command).map_err(|error| too_old(&error.to_string()))?;
         match &command {
             Command::Raise { to } => self.follows(*to)?,
             command if command.level() > self.known => self.follows(command.level())?,
             _ => {}
         }
-        Ok(command)
+        Ok((rules, command))
     }
 
     fn follows(&self, level: Level) -> Result<(), String> {

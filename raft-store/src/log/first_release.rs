@@ -1,0 +1,182 @@
+//! Finds the entries that the first release wrote, so that they are applied by its rules.
+//!
+//! They have the same format as later ones. A folder belongs to the first release if neither its snapshot nor its log
+//! shows that a later release has used it. The end of its log is then recorded, and every entry up to there is marked
+//! when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies it alike.
+//!
+//! If a later release has already replayed such a log by its own rules, entries committed since depend on that result.
+//! That folder is left as it is.
+
+use std::io;
+
+use autoradio_machine::Command;
+use openraft::EntryPayload;
+use serde::{Deserialize, Serialize};
+
+use super::{LogStore, READ_BYTES_MAX, UNPOISONED};
+use crate::{
+    disk::Tree,
+    types::{Entry, LogId},
+};
+
+const MARK: &str = "first-release";
+/// The newest snapshot format of the first release.
+const SNAPSHOT_FORMAT_MAX: u8 = 4;
+
+/// Where the first release's part of the log ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Boundary {
+    /// Every later leader has a greater id, so only the first release's entries compare as less or equal.
+    last: Option<LogId>,
+    /// False until this version appends. Until then the first release may be started again and append more.
+    is_final: bool,
+}
+
+impl LogStore {
+    /// Determines the boundary. `snapshot_format` is that of the newest snapshot. Blocks.
+    pub(crate) fn find_first_release(&self, snapshot_format: Option<u8>) -> io::Result<()> {
+        let stored = self.mark::<Boundary>(MARK)?;
+        let boundary = match (stored, snapshot_format) {
+            (Some(boundary), _) if boundary.is_final => stored,
+            (None, Some(format)) if format > SNAPSHOT_FORMAT_MAX => None,
+            _ if self.is_of_first_release(snapshot_format.is_some())? => {
+                Some(Boundary { last: self.last()?, is_final: false })
+            }
+            _ => None,
+        };
+        match boundary {
+            _ if boundary == stored => {}
+            Some(boundary) => self.set_mark(MARK, &boundary)?,
+            None => self.disk.write(Tree::Marks, vec![(MARK.into(), None)])?,
+        }
+        *self.first_release.lock().expect(UNPOISONED) = boundary;
+        Ok(())
+    }
+
+    /// Whether the first release used this folder before.
+    pub(crate) fn is_upgraded_from_first_release(&self) -> bool {
+        self.boundary().is_some()
+    }
+
+    fn is_of_first_release(&self, has_snapshot: bool) -> io::Result<bool> {
+        let (mut next, mut has_state) = (0, has_snapshot);
+        loop {
+            let entries = self.read_entries(next.., READ_BYTES_MAX)?;
+            let Some(last) = entries.last() else { return Ok(has_state) };
+            next = last.log_id.index + 1;
+            for entry in &entries {
+                let EntryPayload::Normal(payload) = &entry.payload else { continue };
+                if payload.0.iter().any(Command::proves_later_release) {
+                    return Ok(false);
+                }
+                has_state = true;
+            }
+        }
+    }
+
+    fn boundary(&self) -> Option<Boundary> {
+        *self.first_release.lock().expect(UNPOISONED)
+    }
+
+    /// Must precede every append. The disk keeps the order of writes, so it needs no sync of its own.
+    pub(super) fn finalize_first_release(&self) -> io::Result<()> {
+        let Some(boundary) = self.boundary().filter(|boundary| !boundary.is_final) else { return Ok(()) };
+        let boundary = Boundary { is_final: true, ..boundary };
+        self.set_mark(MARK, &boundary)?;
+        *self.first_release.lock().expect(UNPOISONED) = Some(boundary);
+        Ok(())
+    }
+
+    pub(super) fn mark_first_release(&self, entries: &mut [Entry]) {
+        let Some(last) = self.boundary().and_then(|boundary| boundary.last) else { return };
+        for entry in entries.iter_mut().filter(|entry| entry.log_id <= last) {
+            if let EntryPayload::Normal(payload) = &mut entry.payload {
+                payload.0.iter_mut().for_each(|command| *command = Command::mark_first_release(command));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use autoradio_machine::{Level, Rules};
+    use openraft::CommittedLeaderId;
+
+    use super::*;
+    use crate::{journal_over_sled::SledDisk, types::Payload};
+
+    const WRITE: Command = Command::Compact { revision: 1 };
+    const LATER: Command = Command::MemberLevel { id: 1, level: Level::SECOND };
+
+    struct Folder(Arc<SledDisk>, #[expect(dead_code, reason = "removed when dropped")] tempfile::TempDir);
+
+    fn entry(term: u64, index: u64, command: &Command) -> Entry {
+        let log_id = LogId::new(CommittedLeaderId::new(term, 1), index);
+        Entry { log_id, payload: EntryPayload::Normal(Payload(vec![command.encode().into()])) }
+    }
+
+    impl Folder {
+        fn with(entries: impl IntoIterator<Item = Entry>) -> Self {
+            let dir = tempfile::tempdir().unwrap();
+            let folder = Self(Arc::new(SledDisk::open(&dir.path().join("log"), true).unwrap().0), dir);
+            folder.append_as_earlier_release(entries);
+            folder
+        }
+
+        fn append_as_earlier_release(&self, entries: impl IntoIterator<Item = Entry>) {
+            LogStore::new(self.0.clone(), None, 1).write_entries(entries).unwrap();
+        }
+
+        fn open(&self, snapshot_format: Option<u8>) -> LogStore {
+            let log = LogStore::new(self.0.clone(), None, 1);
+            log.find_first_release(snapshot_format).unwrap();
+            log
+        }
+    }
+
+    /// Whether each entry is marked.
+    fn marks(log: &LogStore) -> Vec<bool> {
+        let is_marked = |entry: Entry| match entry.payload {
+            EntryPayload::Normal(payload) => Command::decode_logged(&payload.0[0]).unwrap().0 == Rules::FirstRelease,
+            _ => false,
+        };
+        log.read_entries(.., usize::MAX).unwrap().into_iter().map(is_marked).collect()
+    }
+
+    #[test]
+    fn only_entries_from_before_the_upgrade_are_marked() {
+        let folder = Folder::with([entry(1, 1, &WRITE), entry(1, 2, &WRITE)]);
+        let log = folder.open(Some(4));
+        // A new leader replaces the uncommitted second entry.
+        log.write_entries([entry(2, 2, &WRITE), entry(2, 3, &WRITE)]).unwrap();
+        for log in [log, folder.open(Some(4)), folder.open(Some(5))] {
+            assert_eq!(marks(&log), [true, false, false]);
+            assert!(log.is_upgraded_from_first_release());
+        }
+    }
+
+    #[test]
+    fn folders_of_later_releases_and_new_folders_are_not_marked() {
+        for (entries, snapshot_format) in [
+            (vec![entry(1, 1, &WRITE), entry(1, 2, &LATER)], None),
+            (vec![entry(1, 1, &WRITE), entry(2, 2, &LATER)], Some(4)),
+            (vec![entry(1, 1, &WRITE)], Some(5)),
+            (vec![], None),
+        ] {
+            let log = Folder::with(entries).open(snapshot_format);
+            assert!(!marks(&log).contains(&true) && !log.is_upgraded_from_first_release());
+        }
+    }
+
+    #[test]
+    fn an_earlier_release_may_run_again_until_this_one_has_appended() {
+        let folder = Folder::with([entry(1, 1, &WRITE)]);
+        assert_eq!(marks(&folder.open(None)), [true]);
+        folder.append_as_earlier_release([entry(2, 2, &WRITE)]);
+        assert_eq!(marks(&folder.open(None)), [true, true]);
+        folder.append_as_earlier_release([entry(3, 3, &LATER)]);
+        assert_eq!(marks(&folder.open(None)), [false; 3]);
+    }
+}
