@@ -2,7 +2,10 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use autoradio_cluster::{membership::JoinError, tls::TlsError};
+use autoradio_cluster::{
+    membership::{FIRST_RELEASE_UPGRADE, JoinError},
+    tls::TlsError,
+};
 use autoradio_machine::hex_id;
 use autoradio_store::{ConsensusError, StoreError};
 
@@ -71,6 +74,15 @@ pub enum StartError {
     /// Two nodes with one id.
     #[error("{0}")]
     Twin(String),
+    /// Peers still run a release that this version cannot share a cluster with.
+    #[error(
+        "not starting, because the old version is running at {urls}: {FIRST_RELEASE_UPGRADE}. This node's data is \
+         unchanged, and the old version can be started on it again"
+    )]
+    FirstReleasePeers {
+        /// Their peer URLs.
+        urls: String,
+    },
     /// Keys and certificates.
     #[error(transparent)]
     Trust(#[from] autoradio_cluster::trust::TrustError),

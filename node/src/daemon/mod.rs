@@ -8,6 +8,7 @@ mod core_tasks;
 mod error;
 mod etcdctl_authority;
 mod fd_store;
+mod first_release;
 mod folder;
 mod founding;
 mod health;

@@ -26,8 +26,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, identity, ports, ready, recover, startup,
-    wrong_cluster,
+    Founding, StartError, client_port, core_tasks::CoreTasks, fd_store, first_release, identity, ports, ready, recover,
+    startup, wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -108,6 +108,10 @@ impl Node {
         let saved = fd_store::receive([&config.http_listen[..], &config.https.listen].concat()).await;
         let front_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
         let found = identity::find(&config, &start).await?;
+        // Handed-over listeners must not wait for a probe, and the first release hands nothing over.
+        if saved.revision == 0 {
+            first_release::check_peers(&config, &found.identity).await?;
+        }
         config.detected.notes.iter().for_each(|note| tracing::info!("{note}"));
         let core = Core::start(config, found, peer_listeners).await?;
         let node = core.node;

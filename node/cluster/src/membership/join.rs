@@ -12,7 +12,10 @@ use autoradio_store::ConsensusError;
 use futures_util::future::BoxFuture;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
-use super::{join_limits::JoinLimits, missing_voters::silent_voters, token_join};
+use super::{
+    FIRST_RELEASE_UPGRADE, first_release::runs_first_release, join_limits::JoinLimits, missing_voters::silent_voters,
+    token_join,
+};
 use crate::{
     caller::Asker,
     peer::{PeerUrl, stream::Met, wire},
@@ -87,6 +90,12 @@ pub enum JoinError {
         /// The URL.
         url: String,
     },
+    /// A cluster that this version cannot be a member of.
+    #[error("cannot join {url}: {FIRST_RELEASE_UPGRADE}")]
+    FirstRelease {
+        /// The URL.
+        url: String,
+    },
     /// The cluster said no.
     #[error("{url} refused: {reason}")]
     Refused {
@@ -132,7 +141,7 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
         let version = env!("CARGO_PKG_VERSION").into();
         let request =
             JoinRequest { name, peer_urls, version, must_be_added, level: Level::KNOWN.number(), ..Default::default() };
-        match ask(url, JoinClient::new(at.plain()), request).await {
+        match ask(url, at.plain(), request).await {
             Err(JoinError::Unreachable { url, reason }) => {
                 let tls = token_join::speaks_tls(&at).await;
                 Err(if tls { JoinError::Tls { url } } else { JoinError::Unreachable { url, reason } })
@@ -143,12 +152,11 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
 }
 
 /// Asks, and tells refusals from what is worth another try.
-pub(crate) async fn ask(
-    url: String,
-    mut client: JoinClient<Channel>,
-    request: JoinRequest,
-) -> Result<JoinReply, JoinError> {
-    match tokio::time::timeout(ANSWER_TIMEOUT, client.join(request)).await {
+pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> Result<JoinReply, JoinError> {
+    if runs_first_release(channel.clone()).await {
+        return Err(JoinError::FirstRelease { url });
+    }
+    match tokio::time::timeout(ANSWER_TIMEOUT, JoinClient::new(channel).join(request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
         // What has a source was not said by the other side: the connection broke.
         Ok(Err(status)) if status.code() == Code::Unimplemented || std::error::Error::source(&status).is_some() => {
@@ -224,6 +232,13 @@ impl JoinService {
     /// Tells a node so whose version does not know what the members do.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
         let (level, knows) = (self.raft.read(Machine::level), Level::of(request.level));
+        // The new node would not know that it must keep a member of the first release out.
+        if level == Level::FIRST && self.raft.consensus().is_upgraded_from_first_release && !request.name.is_empty() {
+            return Err(Status::unavailable(
+                "its upgrade from the first release is not complete: upgrade and start every member, or remove those \
+                 that are gone (radioctl node remove)",
+            ));
+        }
         // Without a name it is a probe, which must be refused for that: else who asks takes this for no cluster, and founds one.
         if knows >= level || request.name.is_empty() {
             return Ok(());

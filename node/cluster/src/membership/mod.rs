@@ -3,6 +3,7 @@
 mod begin_tls;
 mod certificate_renewal;
 pub(crate) mod certificates;
+mod first_release;
 pub(crate) mod join;
 pub(crate) mod join_limits;
 mod missing_voters;
@@ -17,6 +18,7 @@ mod voters_clocks;
 pub use begin_tls::begin_tls;
 pub use certificate_renewal::keep_trust;
 pub use certificates::{NobodyDid, ServerCertificateError, certify_server, sealing_key};
+pub use first_release::{FIRST_RELEASE_UPGRADE, first_release_peers};
 pub use join::{Applicant, JoinError, ask_to_join, probe};
 pub use missing_voters::{label, silent_voters};
 pub use own_entry::{Entry, publish_self};

@@ -5,7 +5,7 @@ use std::{net::IpAddr, time::Instant};
 use autoradio_machine::{
     Command, Level, MemberAdd, Refusal, Response as Answer, Token, TokenJoin, TrustCommand, TrustRefusal,
 };
-use autoradio_proto::peer::{CertifyReply, JoinReply, JoinRequest, join_client::JoinClient};
+use autoradio_proto::peer::{CertifyReply, JoinReply, JoinRequest};
 use futures_util::future::BoxFuture;
 use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
@@ -87,7 +87,7 @@ pub fn join_by_token<'a>(
             level: Level::KNOWN.number(),
         };
         let channel = at.over(stream).await.map_err(|error| unreachable(error.to_string()))?;
-        let mut reply = join::ask(url.into(), JoinClient::new(channel), request).await?;
+        let mut reply = join::ask(url.into(), channel, request).await?;
         let given = reply.certificate.take().ok_or_else(|| refused("it gave no certificate".into()))?;
         let (issued, _) = certificates::read(given);
         if reply.cluster_id != name.cluster_id {

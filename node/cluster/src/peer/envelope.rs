@@ -13,7 +13,11 @@ const CLUSTER: &str = "autoradio-cluster";
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";
+/// The caller's id, as both earlier releases send and require it.
 const FROM: &str = "autoradio-from";
+/// The same id in a header that those releases neither send nor read. A node that was upgraded from the first release
+/// uses only this one, so it exchanges no entries with a peer that still runs that release.
+const SENDER: &str = "autoradio-sender";
 
 /// Puts cluster id, target id and own id on every call.
 #[derive(Clone, Debug)]
@@ -21,13 +25,23 @@ pub struct Envelope {
     cluster: AsciiMetadataValue,
     target: AsciiMetadataValue,
     from: AsciiMetadataValue,
+    excludes_earlier_releases: bool,
 }
 
 impl Envelope {
     /// For calls from `me` to `target`.
     #[must_use]
     pub fn new(me: &Identity, target: NodeId) -> Self {
-        Self { cluster: hex(me.cluster_id), target: hex(target), from: hex(me.node_id) }
+        Self {
+            cluster: hex(me.cluster_id),
+            target: hex(target),
+            from: hex(me.node_id),
+            excludes_earlier_releases: false,
+        }
+    }
+
+    pub(crate) fn excluding_earlier_releases(self, excludes_earlier_releases: bool) -> Self {
+        Self { excludes_earlier_releases, ..self }
     }
 }
 
@@ -40,7 +54,10 @@ impl Interceptor for Envelope {
         let metadata = request.metadata_mut();
         metadata.insert(CLUSTER, self.cluster.clone());
         metadata.insert(TARGET, self.target.clone());
-        metadata.insert(FROM, self.from.clone());
+        metadata.insert(SENDER, self.from.clone());
+        if !self.excludes_earlier_releases {
+            metadata.insert(FROM, self.from.clone());
+        }
         Ok(request)
     }
 }
@@ -54,6 +71,7 @@ pub struct CallFrom(pub NodeId);
 pub(crate) struct CheckEnvelope {
     pub(crate) cluster_id: ClusterId,
     pub(crate) node_id: NodeId,
+    pub(crate) excludes_earlier_releases: bool,
 }
 
 impl Interceptor for CheckEnvelope {
@@ -64,7 +82,7 @@ impl Interceptor for CheckEnvelope {
         };
         let missing = || Status::failed_precondition("a call between nodes must say cluster, target and sender");
         let (cluster, target) = (read(CLUSTER).ok_or_else(missing)?, read(TARGET).ok_or_else(missing)?);
-        let from = read(FROM).ok_or_else(missing)?;
+        let from = read(SENDER).or(read(FROM)).ok_or_else(missing)?;
         if cluster != self.cluster_id {
             let (own, mismatch) = (self.cluster_id, CLUSTER_ID_MISMATCH);
             let text = format!("{mismatch}: this node is of cluster {own:x}, the call is for cluster {cluster:x}");
@@ -73,6 +91,11 @@ impl Interceptor for CheckEnvelope {
         if target != self.node_id {
             let text = format!("this is node {:x}, the call is for node {target:x}", self.node_id);
             return Err(Status::failed_precondition(text));
+        }
+        if self.excludes_earlier_releases && read(SENDER).is_none() {
+            return Err(Status::failed_precondition(
+                "this cluster was upgraded from the first release, and the caller runs an earlier version; upgrade it",
+            ));
         }
         let caller = Met::of(request.extensions()).map(|met| met.caller);
         check_caller(caller, PeerName { cluster_id: cluster, node_id: from })?;
@@ -106,11 +129,13 @@ mod tests {
     const ADDR: std::net::SocketAddr =
         std::net::SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1);
 
+    const CHECK: CheckEnvelope = CheckEnvelope { cluster_id: 0xc1, node_id: 2, excludes_earlier_releases: false };
+
     async fn check(caller: Identity, target: NodeId) -> Result<CallFrom, String> {
         let mut request = Envelope::new(&caller, target).call(Request::new(())).unwrap();
         let guest = autoradio_process::connection_limits::ConnectionLimits::new(1).enter(None).await.unwrap().into();
         request.extensions_mut().insert(Met { caller: Caller { addr: ADDR, tls: None }, guest });
-        let checked = CheckEnvelope { cluster_id: 0xc1, node_id: 2 }.call(request);
+        let checked = CHECK.clone().call(request);
         checked.map(|r| *r.extensions().get::<CallFrom>().unwrap()).map_err(|status| {
             assert_eq!(status.code(), tonic::Code::FailedPrecondition);
             status.message().to_owned()
@@ -125,8 +150,19 @@ mod tests {
         assert!(error.starts_with(CLUSTER_ID_MISMATCH), "{error}");
         let error = check(Identity { cluster_id: 0xc1, node_id: 1 }, 0xbeef).await.unwrap_err();
         assert!(error.contains("node 2") && error.contains("beef"), "{error}");
-        let bare = CheckEnvelope { cluster_id: 0xc1, node_id: 2 }.call(Request::new(()));
+        let bare = CHECK.clone().call(Request::new(()));
         assert!(bare.is_err());
+    }
+
+    #[test]
+    fn a_node_upgraded_from_the_first_release_exchanges_no_calls_with_earlier_ones() {
+        let envelope = Envelope::new(&Identity { cluster_id: 0xc1, node_id: 1 }, 2);
+        let call = |excludes| envelope.clone().excluding_earlier_releases(excludes).call(Request::new(())).unwrap();
+        assert!(call(false).metadata().contains_key(FROM) && !call(true).metadata().contains_key(FROM));
+        let mut earlier = call(false);
+        earlier.metadata_mut().remove(SENDER);
+        let refused = CheckEnvelope { excludes_earlier_releases: true, ..CHECK }.call(earlier).unwrap_err();
+        assert!(refused.message().contains("upgrade it"), "{refused}");
     }
 
     #[test]

@@ -1,6 +1,12 @@
 //! Pooled connections to the other nodes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use autoradio_machine::{Catalog, NodeId};
 use autoradio_proto::peer::peer_client::PeerClient;
@@ -41,6 +47,7 @@ struct Inner {
     doors: Reachability,
     /// Whether a member said that this node is none any more.
     removed: watch::Sender<bool>,
+    excludes_earlier_releases: AtomicBool,
 }
 
 /// The connections to one node, and the line over the first of them.
@@ -81,7 +88,15 @@ impl Peers {
         catalog: watch::Receiver<Catalog>,
     ) -> Self {
         let (lanes, doors, removed) = (Mutex::default(), Reachability::default(), watch::Sender::new(false));
-        Self { inner: Arc::new(Inner { me, keyring, first, catalog, lanes, doors, removed }) }
+        let excludes_earlier_releases = AtomicBool::new(false);
+        Self {
+            inner: Arc::new(Inner { me, keyring, first, catalog, lanes, doors, removed, excludes_earlier_releases }),
+        }
+    }
+
+    /// Makes all further calls in a form that earlier releases reject.
+    pub(crate) fn exclude_earlier_releases(&self) {
+        self.inner.excludes_earlier_releases.store(true, Ordering::Release);
     }
 
     /// What this node shows the others.
@@ -140,7 +155,9 @@ impl Peers {
     }
 
     pub(crate) fn client_over(&self, channel: Channel, node: NodeId) -> Client {
-        let client = PeerClient::with_interceptor(channel, Envelope::new(&self.inner.me, node));
+        let excludes = self.inner.excludes_earlier_releases.load(Ordering::Acquire);
+        let envelope = Envelope::new(&self.inner.me, node).excluding_earlier_releases(excludes);
+        let client = PeerClient::with_interceptor(channel, envelope);
         client.max_decoding_message_size(MESSAGE_MAX_BYTES).max_encoding_message_size(MESSAGE_MAX_BYTES)
     }
 

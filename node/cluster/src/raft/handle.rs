@@ -67,6 +67,9 @@ impl RaftHandle {
         quota_bytes: u64,
         given: Settings,
     ) -> Self {
+        if consensus.is_upgraded_from_first_release {
+            peers.exclude_earlier_releases();
+        }
         let began_ms = consensus.now_ms();
         let inner = Arc::new_cyclic(|inner: &Weak<Inner>| {
             let handle = inner.clone();

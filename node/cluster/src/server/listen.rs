@@ -70,7 +70,11 @@ pub fn serve(
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     Box::pin(async move {
-        let check = CheckEnvelope { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
+        let check = CheckEnvelope {
+            cluster_id: raft.cluster_id(),
+            node_id: raft.node_id(),
+            excludes_earlier_releases: raft.consensus().is_upgraded_from_first_release,
+        };
         let service = PeerService { raft: raft.clone(), loads, fabric, inspector, stop: stop.clone() };
         let peer = PeerServer::new(service)
             .max_decoding_message_size(MESSAGE_MAX_BYTES)
