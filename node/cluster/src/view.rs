@@ -35,6 +35,14 @@ impl ViewHandle {
         self.receiver.value()
     }
 
+    /// The newest picture, with Raft's current voters and leader. Pictures lag Raft by some milliseconds, and a member's removal
+    /// must not be judged by the membership before the last change.
+    #[must_use]
+    pub fn with_current_voters(&self, raft: &RaftHandle) -> ClusterView {
+        let RaftStatus { leader, voters, voter_sets, .. } = raft.status();
+        ClusterView { quorum: leader.is_some(), leader, voters, voter_sets, ..ClusterView::clone(&self.now()) }
+    }
+
     /// A receiver that sees every later picture (it may skip some, never the newest).
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<ClusterView>> {

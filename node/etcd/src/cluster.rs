@@ -78,7 +78,7 @@ impl Cluster for ClusterService {
         // Before anything is told of the cluster.
         self.permit(&asker, Access::Root).await?;
         // As etcd's strict reconfiguration check: who lives is not taken from those who could not do without it.
-        match membership::check_removal(&self.context.view.now(), id) {
+        match membership::check_removal(&self.context.view.with_current_voters(&self.context.raft), id) {
             Err(refused @ UnsafeRemoval::Quorum { .. }) => {
                 tracing::warn!(%refused, "a member is not removed");
                 return Err(EtcdError::UnhealthyCluster.into());

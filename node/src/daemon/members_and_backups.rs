@@ -39,7 +39,7 @@ impl KeepService {
 
     /// Removes a member that may go; how many vote without it.
     async fn remove(&self, context: &Context, asker: &Asker, id: NodeId) -> Result<RemoveNodeReply, Status> {
-        let view = context.view.now();
+        let view = context.view.with_current_voters(&context.raft);
         membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         let remove = Command::MemberRemove { id };
         let done = context.raft.propose_as(asker, remove).await.map_err(|error| admin::from_raft(&error))?;
@@ -77,7 +77,7 @@ impl Keep for KeepService {
         let (asker, context) = (Asker::of(&request), self.context()?);
         let (raft, id) = (&context.raft, context.raft.node_id());
         let refused = |refused: membership::UnsafeRemoval| Status::failed_precondition(refused.to_string());
-        membership::check_removal(&context.view.now(), id).map_err(refused)?;
+        membership::check_removal(&context.view.with_current_voters(raft), id).map_err(refused)?;
         let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
         raft.propose_as(&asker, Command::MemberUpdate(drained)).await.map_err(|error| admin::from_raft(&error))?;
         if raft.leads()

@@ -137,10 +137,10 @@ async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_leaves_and_the_others_go_on() {
     let all = Daemons::start(3).await;
-    // A removal is judged by the view, which follows Raft by a moment.
-    let leader = eventually("there is a leader, who sees three vote", async || {
+    // It leaves as soon as Raft has three voters, which the view may not show yet.
+    let leader = eventually("there is a leader, and three voters", async || {
         let leads = |index: &usize| all.context(*index).raft.leads();
-        (0..3).find(leads).filter(|index| all.context(*index).view.now().voters.len() == 3)
+        (0..3).find(leads).filter(|index| all.context(*index).raft.status().voters.len() == 3)
     })
     .await;
     let left = all.keep(leader).leave(LeaveRequest {}).await.unwrap().into_inner();
