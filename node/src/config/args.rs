@@ -1,4 +1,4 @@
-//! The command line. Every option is also read from the environment (see [`super::environment`]).
+//! The command line. Every option is also read from the environment (see `environment.rs`).
 
 use std::{net::IpAddr, path::PathBuf};
 

@@ -6,7 +6,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
 
 /// openraft says several times a second that a node cannot be reached. What an administrator needs of it this crate says
-/// itself, once ([`autoradio_policy::chronicle`]); the library is heard by who looks for a fault.
+/// itself, once ([`autoradio_policy::cluster_log`]); the library is heard by who looks for a fault.
 fn openraft(asked: &str) -> LevelFilter {
     match level(asked) {
         Some(LevelFilter::DEBUG) => LevelFilter::WARN,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A clock that is looked at at least each [`super::registry::TICK`]; what passed beyond this between two looks was slept. More than
+/// A clock that is looked at at least each `chunk_clock::TICK`; what passed beyond this between two looks was slept. More than
 /// a busy machine's lateness, and little beside what is counted by it.
 const STEP_MAX: Duration = Duration::from_millis(500);
 

@@ -49,7 +49,7 @@ pub async fn hash(password: String) -> Result<String, Status> {
 /// Whether a password is that of a hash, for somebody who comes from there.
 ///
 /// # Errors
-/// [`Busy`].
+/// `Busy`.
 pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
     static TOLD: LazyLock<Seldom> = LazyLock::new(Seldom::default);
     if password.len() > PASSWORD_BYTES_MAX {

@@ -2,7 +2,7 @@
 //! clients use, so that checks, bounds and answers are the same, and back.
 //!
 //! Behaviour was recorded from etcd 3.4's (<https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/>); error bodies and
-//! codes are 3.5's. Unlike etcd, bodies of other types than JSON are refused: see [`is_json`].
+//! codes are 3.5's. Unlike etcd, bodies of other types than JSON are refused: see `is_json`.
 
 mod answer;
 mod body;
