@@ -93,10 +93,10 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Nothing to do: the log's store gives space back by itself. The answer has no header, as etcd's.
+    /// Nothing to do: the log's store gives space back by itself. etcd sends no header here, but release `ff069e2` did.
     async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
         self.permit(&request, Access::Root).await?;
-        Ok(Response::new(DefragmentResponse::default()))
+        Ok(Response::new(DefragmentResponse { header: Some(header_now(&self.context.raft)) }))
     }
 
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
@@ -117,7 +117,7 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(While::new(self.snapshots.stream(&self.context).await?, lost)))
     }
 
-    /// The answer has no header, as etcd's.
+    /// etcd sends no header here, but release `ff069e2` did.
     async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Result<Response<MoveLeaderResponse>, Status> {
         self.permit(&request, Access::Root).await?;
         let raft = &self.context.raft;
@@ -130,7 +130,7 @@ impl Maintenance for MaintenanceService {
             return Err(EtcdError::BadTransferee.into());
         }
         match raft.hand_over(Some(target), TRANSFER_LIMIT).await {
-            Ok(_) => Ok(Response::new(MoveLeaderResponse::default())),
+            Ok(_) => Ok(Response::new(MoveLeaderResponse { header: Some(header_now(raft)) })),
             Err(RaftError::Consensus(ConsensusError::Timeout(_) | ConsensusError::Membership(_))) => {
                 Err(EtcdError::TransferTooLong.into())
             }

@@ -7,7 +7,11 @@ use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{error::EtcdError, limits::SNAPSHOTS_MAX};
+use super::{
+    error::EtcdError,
+    header_now,
+    limits::{SERVER_VERSION, SNAPSHOTS_MAX},
+};
 use crate::{
     backup::{self, Piece},
     context::Context,
@@ -26,16 +30,18 @@ impl Default for Snapshots {
 }
 
 impl Snapshots {
-    /// The state of this moment, in pieces, which have neither header nor version, as etcd 3.5's.
+    /// The state of this moment, in pieces. etcd 3.5 sends neither header nor version, but release `ff069e2` did.
     pub(super) async fn stream(
         &self,
         context: &Context,
     ) -> Result<ReceiverStream<Result<SnapshotResponse, Status>>, Status> {
         let place = self.places.clone().try_acquire_owned().map_err(|_| Status::from(EtcdError::TooManyRequests))?;
-        let to = |Piece { data: blob, remaining_bytes }| SnapshotResponse {
+        let header = Some(header_now(&context.raft));
+        let to = move |Piece { data: blob, remaining_bytes }| SnapshotResponse {
+            header,
             remaining_bytes,
             blob,
-            ..SnapshotResponse::default()
+            version: SERVER_VERSION.into(),
         };
         backup::stream(context, place, to).await
     }

@@ -34,7 +34,7 @@ async fn status_and_hashes_agree_on_all_members() {
         hashes.push(hash.hash);
         client.hash(HashRequest {}).await.unwrap();
         assert!(client.alarm(AlarmRequest::default()).await.unwrap().into_inner().alarms.is_empty());
-        assert!(client.defragment(DefragmentRequest {}).await.unwrap().into_inner().header.is_none(), "as etcd's");
+        assert!(client.defragment(DefragmentRequest {}).await.unwrap().into_inner().header.is_some());
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:?}");
     let future = (Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision".to_owned());
@@ -54,8 +54,7 @@ async fn a_snapshot_comes_as_etcds_does_and_holds_everything() {
     let mut stream = maintenance(&cluster, 0).snapshot(SnapshotRequest {}).await.unwrap().into_inner();
     let (mut file, mut left) = (Vec::new(), Vec::new());
     while let Some(piece) = stream.message().await.unwrap() {
-        // etcd 3.5 sends neither.
-        assert!(piece.header.is_none() && piece.version.is_empty());
+        assert!(piece.header.is_some() && !piece.version.is_empty());
         file.extend_from_slice(&piece.blob);
         left.push((piece.remaining_bytes, file.len() as u64));
     }
