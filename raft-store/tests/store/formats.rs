@@ -1,4 +1,4 @@
-//! Folders of every format there was open in this program.
+//! Data folders of every earlier snapshot format open in this version.
 //!
 //! `tests/fixtures/NAME.folder` is a node's folder, packed, in whose store the key `kept` has the value `NAME`. A new one is
 //! made by `AUTORADIO_FIXTURE=NAME cargo test -p autoradio-store --test store keep_this_format -- --ignored`.
@@ -8,6 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use autoradio_machine::Machine;
 use autoradio_store::{Consensus, StoreError};
 
 use crate::Cluster;
@@ -15,6 +16,8 @@ use crate::Cluster;
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures");
 /// Shorter runs of a byte are not worth being told apart.
 const RUN_MIN: usize = 16;
+/// The snapshot format of release `ff069e2`.
+const FIRST_RELEASED_FORMAT: u8 = 4;
 
 /// A file: its path, its bytes as runs of one byte, or as they are.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -90,6 +93,25 @@ fn fixtures() -> Vec<(String, Vec<Packed>)> {
         (name, postcard::from_bytes(&fs::read(&path).unwrap()).unwrap())
     };
     paths.into_iter().map(read).collect()
+}
+
+/// The format of the state in a snapshot file. It follows the magic bytes, the file format and the metadata.
+fn state_format(snapshot: &[u8]) -> u8 {
+    let metadata_bytes = u32::from_be_bytes(snapshot[8..12].try_into().unwrap());
+    snapshot[12 + metadata_bytes as usize]
+}
+
+#[test]
+fn every_released_snapshot_format_has_a_fixture() {
+    let files = fixtures().into_iter().flat_map(|(_, packed)| packed);
+    let snapshots = files.filter(|file| file.path.ends_with(".snap"));
+    let formats: Vec<u8> = snapshots.map(|file| state_format(&unpack(&file.parts))).collect();
+    for format in FIRST_RELEASED_FORMAT..=Machine::default().to_snapshot()[0] {
+        assert!(
+            formats.contains(&format),
+            "no fixture has format {format}, only {formats:?}; see the top of this file"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
