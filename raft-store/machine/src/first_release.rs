@@ -92,6 +92,13 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
     if is_accepted { Ok(()) } else { Err(schema::invalid(key, "the first release rejected this write")) }
 }
 
+/// The origin keys that a node holds. The catalog lacks those whose value this version cannot parse.
+pub(crate) fn origin_keys_of(store: &Mvcc, node: NodeId) -> Vec<Bytes> {
+    let origins = store.newest(Span { start: b"autoradio/origins/", end: b"autoradio/origins0" });
+    let held = origins.filter(|pair| serde_json::from_slice::<Origin>(pair.value).is_ok_and(|it| it.node == node));
+    held.map(|pair| pair.key.clone()).collect()
+}
+
 pub(crate) fn member_json(member: &Member) -> Bytes {
     serde_json::to_vec(member).expect("a member is plain data").into()
 }

@@ -389,7 +389,11 @@ impl Machine {
         self.store.delete(&member.key());
         // Its source leases end with it: nobody else would give them back.
         let held = self.catalog.origins.iter().filter(|(_, claim)| claim.origin.node == id);
-        for key in held.map(|(mount, _)| crate::origin_key(mount)).collect::<Vec<_>>() {
+        let keys = match self.rules {
+            Rules::OfLevel => held.map(|(mount, _)| crate::origin_key(mount)).collect(),
+            Rules::FirstRelease => first_release::origin_keys_of(&self.store, id),
+        };
+        for key in keys {
             self.store.delete(&key);
         }
         self.removed.insert(id);

@@ -118,3 +118,14 @@ fn apply_rejects_the_old_reserved_paths_only_below_level_three() {
     assert!(run.machine.check_values(&write("/metrics")).is_err());
     run.ok(write("/metrics"));
 }
+
+#[test]
+fn an_origin_with_a_field_that_got_a_type_later_is_kept_and_goes_with_its_node() {
+    let mut run = cluster();
+    run.ok(Command::Put(put("autoradio/mounts/a", MOUNT)));
+    run.ok(Command::LeaseGrant { id: 1, ttl_s: 9 });
+    let origin = put("autoradio/origins/a", r#"{"node":"1","content_type":"a","source":"s","priority":"high"}"#);
+    replay(&mut run, &Command::Put(PutRequest { lease: 1, ..origin })).unwrap();
+    replay(&mut run, &Command::MemberRemove { id: 1 }).unwrap();
+    assert!(run.keys(&get("autoradio/origins/a", "")).is_empty());
+}
