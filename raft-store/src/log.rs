@@ -367,6 +367,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         self.unsynced.check().map_err(writing)?;
+        let entries: Vec<_> = entries.into_iter().collect();
+        self.check_skipped_release(&entries).await.map_err(writing)?;
         let mut proposed = None;
         let entries = entries.into_iter().inspect(|entry| {
             proposed = matches!(entry.payload, EntryPayload::Normal(_)).then_some(entry.log_id).or(proposed);

@@ -4,18 +4,21 @@
 use std::io;
 
 use autoradio_cluster::{membership::first_release_peers, trust::Keyring};
+use autoradio_machine::{Level, Machine};
 use autoradio_store::{Consensus, Identity};
 
 use super::{StartError, identity};
 use crate::config::Config;
 
-/// Exists once the check has passed, so that later starts do not wait for a peer that is down.
+/// Exists once no member can be running the first release, so that later starts do not wait for a peer that is down.
 const CHECKED_FILE: &str = "peers-checked";
 
+fn failed(config: &Config, source: io::Error) -> StartError {
+    StartError::DataDir { dir: config.data_dir.clone(), source }
+}
+
 pub(super) async fn check_peers(config: &Config, me: &Identity) -> Result<(), StartError> {
-    let checked = config.data_dir.join(CHECKED_FILE);
-    let failed = |source: io::Error| StartError::DataDir { dir: config.data_dir.clone(), source };
-    if tokio::fs::try_exists(&checked).await.map_err(failed)? {
+    if tokio::fs::try_exists(config.data_dir.join(CHECKED_FILE)).await.map_err(|error| failed(config, error))? {
         return Ok(());
     }
     let mut peers = Consensus::last_known_peers(&identity::raft_dir(config));
@@ -24,5 +27,15 @@ pub(super) async fn check_peers(config: &Config, me: &Identity) -> Result<(), St
     if !running.is_empty() {
         return Err(StartError::FirstReleasePeers { urls: running.join(", ") });
     }
-    tokio::fs::write(&checked, "").await.map_err(failed)
+    Ok(())
+}
+
+/// Records that the check is no longer needed, unless an upgrade from the first release is still in progress.
+pub(super) async fn record_if_done(config: &Config, consensus: &Consensus) {
+    if consensus.is_upgraded_from_first_release && consensus.read(Machine::level) == Level::FIRST {
+        return;
+    }
+    if let Err(error) = tokio::fs::write(config.data_dir.join(CHECKED_FILE), "").await {
+        tracing::warn!("the next start checks the versions of the peers again: {}", failed(config, error));
+    }
 }

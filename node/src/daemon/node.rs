@@ -223,6 +223,7 @@ impl Core {
             ..Options::new(identity::raft_dir(&config))
         };
         let consensus = Consensus::open(options, found.identity.clone(), transport, observer.clone()).await?;
+        first_release::record_if_done(&config, &consensus).await;
         // What was on disk was applied before anybody watched.
         consensus.read(|machine| observer.publish(machine));
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);

@@ -4,58 +4,72 @@
 //! shows that a later release has used it. The end of its log is then recorded, and every entry up to there is marked
 //! when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies it alike.
 //!
-//! If a later release has already replayed such a log by its own rules, entries committed since depend on that result.
-//! That folder is left as it is.
+//! If `5b3473c` has already replayed such a log by its own rules, entries committed since depend on that result. Its
+//! folder is left as it is, and a node that skipped that release replays its log again, unmarked, when it finds out.
 
 use std::io;
 
-use autoradio_machine::Command;
+use autoradio_machine::{Command, Level};
+use bytes::Bytes;
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use super::{LogStore, READ_BYTES_MAX, UNPOISONED};
-use crate::{
-    disk::Tree,
-    types::{Entry, LogId},
-};
+use crate::types::{Entry, LogId};
 
 const MARK: &str = "first-release";
 /// The newest snapshot format of the first release.
 const SNAPSHOT_FORMAT_MAX: u8 = 4;
 
 /// Where the first release's part of the log ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Boundary {
-    /// Every later leader has a greater id, so only the first release's entries compare as less or equal.
+    /// Every later leader has a greater id, so only the first release's entries compare as less or equal. `None` if the
+    /// folder is not from the first release.
     last: Option<LogId>,
-    /// False until this version appends. Until then the first release may be started again and append more.
+    /// False until this version appends. Until then an earlier release may be started again and append more.
     is_final: bool,
 }
 
 impl LogStore {
     /// Determines the boundary. `snapshot_format` is that of the newest snapshot. Blocks.
     pub(crate) fn find_first_release(&self, snapshot_format: Option<u8>) -> io::Result<()> {
-        let stored = self.mark::<Boundary>(MARK)?;
-        let boundary = match (stored, snapshot_format) {
-            (Some(boundary), _) if boundary.is_final => stored,
-            (None, Some(format)) if format > SNAPSHOT_FORMAT_MAX => None,
-            _ if self.is_of_first_release(snapshot_format.is_some())? => {
-                Some(Boundary { last: self.last()?, is_final: false })
-            }
-            _ => None,
+        let stored = self.mark::<Boundary>(MARK)?.unwrap_or_default();
+        // With a stored boundary, a newer snapshot is one that this version built of the marked entries.
+        let has_later_snapshot = stored.last.is_none() && snapshot_format > Some(SNAPSHOT_FORMAT_MAX);
+        let boundary = if stored.is_final || has_later_snapshot {
+            stored
+        } else if self.is_of_first_release(snapshot_format.is_some())? {
+            Boundary { last: self.last()?.max(self.purged()?), is_final: false }
+        } else {
+            Boundary::default()
         };
-        match boundary {
-            _ if boundary == stored => {}
-            Some(boundary) => self.set_mark(MARK, &boundary)?,
-            None => self.disk.write(Tree::Marks, vec![(MARK.into(), None)])?,
+        if boundary != stored {
+            self.set_mark(MARK, &boundary)?;
         }
-        *self.first_release.lock().expect(UNPOISONED) = boundary;
+        *self.first_release.lock().expect(UNPOISONED) = Some(boundary);
         Ok(())
     }
 
     /// Whether the first release used this folder before.
     pub(crate) fn is_upgraded_from_first_release(&self) -> bool {
-        self.boundary().is_some()
+        self.boundary().is_some_and(|boundary| boundary.last.is_some())
+    }
+
+    /// Fails, so that the node restarts with an unmarked log, if `entries` show that the cluster ran `5b3473c` while this
+    /// node was down.
+    pub(super) async fn check_skipped_release(&self, entries: &[Entry]) -> io::Result<()> {
+        let announces_it =
+            |bytes: &Bytes| matches!(Command::decode(bytes), Ok(Command::MemberLevel { level: Level::SECOND, .. }));
+        if !self.is_upgraded_from_first_release() || !entries.iter().flat_map(commands).any(announces_it) {
+            return Ok(());
+        }
+        self.set_mark(MARK, &Boundary { last: None, is_final: true })?;
+        self.synced(|_| Ok(())).await?;
+        Err(io::Error::other(
+            "the other nodes ran release 5b3473c while this one was down; restart this node, so that it replays its \
+             log as they did",
+        ))
     }
 
     fn is_of_first_release(&self, has_snapshot: bool) -> io::Result<bool> {
@@ -64,13 +78,10 @@ impl LogStore {
             let entries = self.read_entries(next.., READ_BYTES_MAX)?;
             let Some(last) = entries.last() else { return Ok(has_state) };
             next = last.log_id.index + 1;
-            for entry in &entries {
-                let EntryPayload::Normal(payload) = &entry.payload else { continue };
-                if payload.0.iter().any(Command::proves_later_release) {
-                    return Ok(false);
-                }
-                has_state = true;
+            if entries.iter().flat_map(commands).any(Command::proves_later_release) {
+                return Ok(false);
             }
+            has_state |= entries.iter().flat_map(commands).next().is_some();
         }
     }
 
@@ -97,11 +108,15 @@ impl LogStore {
     }
 }
 
+fn commands(entry: &Entry) -> &[Bytes] {
+    if let EntryPayload::Normal(payload) = &entry.payload { &payload.0 } else { &[] }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use autoradio_machine::{Level, Rules};
+    use autoradio_machine::Rules;
     use openraft::CommittedLeaderId;
 
     use super::*;
@@ -168,6 +183,24 @@ mod tests {
             let log = Folder::with(entries).open(snapshot_format);
             assert!(!marks(&log).contains(&true) && !log.is_upgraded_from_first_release());
         }
+    }
+
+    #[test]
+    fn a_new_node_that_restarts_while_it_catches_up_marks_nothing() {
+        let folder = Folder::with([]);
+        folder.open(None).write_entries([entry(1, 1, &WRITE)]).unwrap();
+        assert_eq!(marks(&folder.open(None)), [false]);
+    }
+
+    #[tokio::test]
+    async fn a_node_that_skipped_the_second_release_replays_its_log_as_the_others_did() {
+        let folder = Folder::with([entry(1, 1, &WRITE)]);
+        let (log, current) = (folder.open(None), Command::MemberLevel { id: 1, level: Level::KNOWN });
+        log.check_skipped_release(&[entry(2, 2, &current)]).await.unwrap();
+        assert!(log.check_skipped_release(&[entry(2, 2, &LATER)]).await.is_err());
+        let log = folder.open(None);
+        assert_eq!(marks(&log), [false]);
+        log.check_skipped_release(&[entry(2, 2, &LATER)]).await.unwrap();
     }
 
     #[test]
