@@ -52,7 +52,7 @@ pub struct Asker {
     /// A token that is not known yet may be given out by a log entry that has not come here.
     pub(crate) token_index: LogIndex,
     pub(crate) from: String,
-    /// For a caller who logged in with a mount's password: the mounts that have this password.
+    /// For a caller who logged in with a mount's password: the mounts that they may use.
     scope: Option<Vec<MountName>>,
 }
 

@@ -8,7 +8,7 @@ use autoradio_machine::{
 use bytes::Bytes;
 use tonic::Status;
 
-use super::error::{from_raft, no_mount};
+use super::error::{from_raft, from_refusal, no_mount};
 
 /// How often a change is made anew when another one came between.
 pub(super) const TRIES: usize = 5;
@@ -37,7 +37,7 @@ pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
 pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnRequest) -> Result<bool, Status> {
     for op in &mut txn.success {
         if let Op::Put(put) = op {
-            raft.read(|machine| machine.keep_unknown_fields(put));
+            raft.read(|machine| machine.keep_unknown_fields(put)).map_err(|refusal| from_refusal(&refusal))?;
         }
     }
     let proposed = raft.propose_as(asker, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;

@@ -219,7 +219,7 @@ impl Mount {
     }
 
     /// The other mounts that its settings name.
-    pub(crate) fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
+    pub fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
         let fallbacks =
             self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None });
         fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|made| &made.source))

@@ -20,6 +20,8 @@ pub enum Right {
     PrivateAddresses,
     /// To take a SHOUTcast stream id, which is unique in the cluster. It needs write access to all mounts.
     StreamId,
+    /// To create a mount at a path that SHOUTcast players use for any mount. It needs write access to all mounts.
+    SharedPath,
     /// To play or list this other mount. It needs read access to that mount.
     UseMount(String),
     /// To have the cluster create this other mount. It needs write access to that mount.
@@ -33,7 +35,11 @@ impl Right {
         let reason = match self {
             Self::PrivateAddresses => "only an owner may let a relay fetch from private addresses".to_owned(),
             Self::StreamId => "only an owner or an operator of all mounts may set a stream id (sid)".to_owned(),
-            Self::UseMount(other) => format!("using {other} needs the right to read that mount"),
+            Self::SharedPath => {
+                "SHOUTcast players use this path for other mounts; only an owner or an operator of all mounts may take it"
+                    .to_owned()
+            }
+            Self::UseMount(other) => format!("using {other} needs the right to read it; log in as its operator or an owner"),
             Self::CreateMount(other) => {
                 format!("HLS in AAC creates {other}, which needs the right to write that mount")
             }
@@ -95,6 +101,13 @@ impl Reach {
     }
 }
 
+/// Whether a mount at this path would take the place of a SHOUTcast link or page. `/listen` has the playlist `/listen.pls`.
+fn is_shared_path(path: &str) -> bool {
+    ["/stats", "/7.html", "/currentsong", "/listen"].contains(&path)
+        || path.starts_with("/;")
+        || path.strip_prefix("/stream/").and_then(|id| id.split(';').next()).is_some_and(|id| id.parse::<u32>().is_ok())
+}
+
 impl Machine {
     /// Calls `permit` for each right that the command's changes of mounts need, on either branch of a transaction.
     ///
@@ -112,7 +125,11 @@ impl Machine {
             }
             let after: Reach = serde_json::from_slice(&put.value)
                 .map_err(|error| schema::invalid(&put.key, format!("is not a mount's JSON: {error}")))?;
-            let before = self.store.get(&put.key).and_then(|pair| serde_json::from_slice(pair.value).ok());
+            let stored = self.store.get(&put.key);
+            if stored.is_none() && is_shared_path(mount.as_str()) {
+                permit(&mount, &Right::SharedPath)?;
+            }
+            let before = stored.and_then(|pair| serde_json::from_slice(pair.value).ok());
             after.rights_added_to(&before.unwrap_or_default(), &mount).iter().try_for_each(|it| permit(&mount, it))
         })
     }
@@ -137,7 +154,7 @@ impl Machine {
         let permitted = match right {
             Right::PrivateAddresses => self.permit(who, Access::Root),
             // `0` follows `/`.
-            Right::StreamId => self.permit(who, Access::Write(&key("/"), &key("0"))),
+            Right::StreamId | Right::SharedPath => self.permit(who, Access::Write(&key("/"), &key("0"))),
             Right::UseMount(other) => self.permit(who, Access::Read(&key(other), b"")),
             Right::CreateMount(other) => self.permit(who, Access::Write(&key(other), b"")),
         };

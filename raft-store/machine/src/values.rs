@@ -136,17 +136,28 @@ fn copy_unknown_fields(stored: &Value, before: &Value, after: &mut Value) {
 impl Machine {
     /// Adds to a put of a mount or of the webhooks the stored fields that this version does not know. For edits that
     /// parse the stored value, change it and write it back.
-    pub fn keep_unknown_fields(&self, put: &mut PutRequest) {
-        let Some(stored) = self.store.get(&put.key).map(|pair| pair.value) else { return };
-        if put.key == HOOKS_KEY {
-            if let (Ok(before), Ok(after)) = (Hook::list_from_json(stored), Hook::list_from_json(&put.value)) {
-                put.value = keeping_unknown_fields(stored, &before, &after);
-            }
-        } else if let Ok(Kind::Mount(_)) = schema::kind(&put.key)
-            && let (Ok(before), Ok(after)) = (Mount::from_json(stored), Mount::from_json(&put.value))
-        {
-            put.value = keeping_unknown_fields(stored, &before, &after);
+    ///
+    /// # Errors
+    /// [`Refusal::Invalid`] if this version cannot parse the stored value, so that the edit would erase it.
+    pub fn keep_unknown_fields(&self, put: &mut PutRequest) -> Result<(), Refusal> {
+        fn keep<T: Serialize>(
+            stored: &[u8],
+            put: &PutRequest,
+            parse: fn(&[u8]) -> Result<T, String>,
+        ) -> Result<Bytes, Refusal> {
+            let unreadable =
+                |reason| format!("this version cannot read the stored value ({reason}); edit it at an upgraded node");
+            let before = parse(stored).map_err(|reason| schema::invalid(&put.key, unreadable(reason)))?;
+            let after = parse(&put.value).map_err(|reason| schema::invalid(&put.key, reason))?;
+            Ok(keeping_unknown_fields(stored, &before, &after))
         }
+        let Some(stored) = self.store.get(&put.key).map(|pair| pair.value) else { return Ok(()) };
+        if put.key == HOOKS_KEY {
+            put.value = keep(stored, put, Hook::list_from_json)?;
+        } else if let Ok(Kind::Mount(_)) = schema::kind(&put.key) {
+            put.value = keep(stored, put, Mount::from_json)?;
+        }
+        Ok(())
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Asker, password};
-use autoradio_machine::{Access, Mount, MountName};
+use autoradio_machine::{Access, Catalog, Mount, MountName};
 use autoradio_policy::panel::ADMIN;
 use tonic::Status;
 
@@ -25,6 +25,16 @@ fn unknown() -> Status {
     )
 }
 
+/// The mounts that a mount's password may use: those with the same password, those that the mount already names, and
+/// those that are transcoded from it.
+fn scope_of(catalog: &Catalog, name: &MountName, mount: &Mount) -> Vec<MountName> {
+    let is_related = |other: &Mount| {
+        other.password_hash == mount.password_hash || other.transcode.as_ref().is_some_and(|made| made.source == *name)
+    };
+    let related = catalog.mounts.iter().filter(|(_, other)| is_related(other)).map(|(name, _)| name);
+    related.chain(mount.named_mounts()).cloned().collect()
+}
+
 /// Checks the request's password: for one mount, or for whichever it fits.
 pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login, Status> {
     let by_query = || call.head.parameter("pass").map(|password| (ADMIN.to_owned(), password.to_owned()));
@@ -44,8 +54,7 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
         }
         let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
-            let same = call.view.catalog.mounts.iter().filter(|(_, other)| other.password_hash == mount.password_hash);
-            let scope = same.map(|(name, _)| name.clone()).collect();
+            let scope = scope_of(&call.view.catalog, name, mount);
             return Ok(Login {
                 asker: Asker::trusted(format!("panel of {name}"), from.to_string()).limited_to(scope),
                 mounts: his()

@@ -79,6 +79,9 @@ async fn a_password_opens_its_own_mounts_and_no_others() {
             assert!(answer.contains(" 403 ") && answer.contains("using /live"), "{page}: {answer}");
         }
     }
+    page_says(context, &owner, "/admin/fallbacks?mount=/dj/x&fallback=/live", "Fallback configured").await;
+    let moved = ask_as(context, &other, "/admin/moveclients?mount=/dj/x&destination=/live").await;
+    assert!(!moved.contains(" 403 "), "the mount's own fallback: {moved}");
     let linked = Mounted { login: format!("{}\r\nSec-Fetch-Site: cross-site", owner.login) };
     assert!(ask_as(context, &linked, "/admin/killsource?mount=/dj/x").await.contains(" 403 "));
     cluster.shutdown().await;

@@ -102,7 +102,7 @@ fn an_edit_keeps_unknown_fields_at_every_depth() {
     edited.relay.as_mut().unwrap().on_demand = true;
     edited.djs.remove("ben");
     let mut write = PutRequest { value: edited.to_json(), ..put(OWN, "") };
-    run.machine.keep_unknown_fields(&mut write);
+    run.machine.keep_unknown_fields(&mut write).unwrap();
 
     let written: Value = serde_json::from_slice(&write.value).unwrap();
     assert_eq!(Mount::from_json(&write.value).unwrap(), edited);
@@ -123,8 +123,10 @@ fn an_edit_of_the_webhooks_keeps_unknown_fields_of_the_others() {
     let hook = |id: u64| json!({"id": id, "event": "title", "url": "http://a/", "secret": id});
     run.ok(Command::Put(put(HOOKS_KEY, &json!([hook(1), hook(2)]).to_string())));
     let mut write = PutRequest { value: Hook::list_to_json(&run.machine.catalog().hooks[1..]), ..put(HOOKS_KEY, "") };
-    run.machine.keep_unknown_fields(&mut write);
+    run.machine.keep_unknown_fields(&mut write).unwrap();
     assert_eq!(serde_json::from_slice::<Value>(&write.value).unwrap(), json!([hook(2)]));
+    run.ok(Command::Put(put(HOOKS_KEY, r#"[{"id":1,"event":"of-a-later-version","url":"http://a/"}]"#)));
+    assert!(run.machine.keep_unknown_fields(&mut write).is_err());
 }
 
 #[test]
@@ -135,4 +137,17 @@ fn a_reserved_path_is_rejected_only_for_a_new_mount() {
     assert!(run.machine.check_values(&page).is_err() && run.machine.check_values(&user).is_err());
     run.ok(page.clone());
     assert_eq!((run.machine.check_values(&page), run.machine.check_values(&user)), (Ok(()), Ok(())));
+}
+
+#[test]
+fn a_path_that_shoutcast_links_use_needs_the_right_to_all_mounts() {
+    let mut run = station();
+    run.ok(Command::Auth(grant("dj", PermissionKind::ReadWrite, "autoradio/mounts/st", "autoradio/mounts/su")));
+    let write = |path: &str| Command::Put(put(&format!("autoradio/mounts{path}"), &mount(json!({}))));
+    run.ok(by(&run, "dj", write("/stream/jazz")));
+    for path in ["/stream/1", "/stats"] {
+        assert!(matches!(run.apply(by(&run, "dj", write(path))).result, Err(Refusal::MountRight { .. })), "{path}");
+        run.ok(by(&run, "all", write(path)));
+        run.ok(by(&run, "dj", write(path)));
+    }
 }
