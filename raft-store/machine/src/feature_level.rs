@@ -126,6 +126,9 @@ impl Machine {
         match members.into_iter().find(|member| self.known_by(member.id) < to) {
             Some(behind) => Err(too_old(&behind, self.known_by(behind.id), to)),
             None => {
+                if self.level < Level::THIRD && to >= Level::THIRD {
+                    self.store.erase_old_content();
+                }
                 self.level = self.level.max(to);
                 Ok(Response::Done)
             }

@@ -3,6 +3,8 @@
 //! They are ordinary keys, so every node has them, backups hold them and the quota counts them; and they stand beside `autoradio/`,
 //! so that who lists that is not shown megabytes of sound. A file's pieces are written first and its name last: it is there whole, or
 //! not at all.
+//!
+//! From [`crate::Level::THIRD`] on, the content of a piece leaves the key history as soon as the piece is deleted or overwritten.
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
@@ -13,7 +15,7 @@ use crate::{Command, DeleteRequest, Fallback, KeyValue, Machine, MountName, PutR
 
 const NAMES: &str = "autoradio-files/names/";
 const RENDITIONS: &str = "autoradio-files/renditions/";
-const PIECES: &str = "autoradio-files/pieces/";
+pub(crate) const PIECES: &str = "autoradio-files/pieces/";
 
 /// The largest piece of a file: one entry of the log, which holds up no claim for long, also on a slow link.
 pub const FILE_PIECE_BYTES: usize = 256 << 10;
@@ -100,6 +102,11 @@ impl FileName {
 
 fn put(key: Bytes, value: Bytes) -> Command {
     Command::Put(PutRequest { key, value, ..PutRequest::default() })
+}
+
+/// Whether the value of this key is file content.
+pub(crate) fn is_file_piece(key: &[u8]) -> bool {
+    key.starts_with(PIECES.as_bytes())
 }
 
 fn pieces_of(content: ContentId) -> String {

@@ -140,6 +140,9 @@ impl Machine {
 
     /// Makes what was written count: events, keys of leases, catalog.
     pub(crate) fn commit(&mut self) -> Vec<Event> {
+        if self.level >= Level::THIRD {
+            self.store.erase_replaced_content();
+        }
         let events = self.store.commit();
         for event in &events {
             let lease_before = event.prev_kv.as_ref().map_or(0, |kv| kv.lease);

@@ -7,6 +7,8 @@
 //! nobody. A key's newest version stands apart from those before it, and keys that were deleted from those that there are: what
 //! is read most does not grow with history.
 
+mod file_content;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;

@@ -7,6 +7,7 @@ mod auth;
 mod catalog;
 mod costs;
 mod faults;
+mod files;
 mod first_release;
 mod model;
 mod mount_changes;
