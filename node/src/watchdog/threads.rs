@@ -5,7 +5,10 @@ use std::{
     collections::BTreeMap,
     fmt::Write,
     fs,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use super::judge::Doing;
@@ -17,17 +20,28 @@ const DESCRIBED_MAX: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Threads(Arc<Mutex<BTreeMap<usize, String>>>);
 
+/// How often a number went to another thread, which `block_in_place` brings about.
+static MOVES: AtomicU64 = AtomicU64::new(0);
+
 thread_local! {
-    static NOTED: Cell<bool> = const { Cell::new(false) };
+    /// The number that this thread was last noted under, and [`MOVES`] at that time.
+    static NOTED: Cell<Option<(usize, u64)>> = const { Cell::new(None) };
 }
 
 impl Threads {
     /// Notes the thread that calls, if it is one of the runtime's.
     pub(super) fn note_this(&self) {
-        let Some(number) = tokio::runtime::worker_index().filter(|_| !NOTED.replace(true)) else { return };
+        let Some(number) = tokio::runtime::worker_index() else { return };
+        let now = Some((number, MOVES.load(Ordering::Relaxed)));
+        if NOTED.replace(now) == now {
+            return;
+        }
         let Ok(path) = fs::read_link("/proc/thread-self") else { return };
         let id = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(number, id);
+        let before = self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(number, id.clone());
+        if before.is_some_and(|before| before != id) {
+            MOVES.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// What one of the runtime's threads does. One is known from its first sleep on; before that it is one of those that are not
@@ -94,6 +108,30 @@ mod tests {
     };
 
     use super::*;
+
+    #[test]
+    fn a_worker_that_moves_to_another_thread_is_noted_again() {
+        let threads = Threads::default();
+        let noted = threads.clone();
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime =
+            builder.worker_threads(1).enable_time().on_thread_park(move || noted.note_this()).build().unwrap();
+        let task = runtime.spawn(async move {
+            for _ in 0..10 {
+                tokio::task::block_in_place(|| thread::sleep(Duration::from_millis(20)));
+                let began = Instant::now();
+                loop {
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                    let own = fs::read_link("/proc/thread-self").unwrap();
+                    if threads.0.lock().unwrap().get(&0).is_some_and(|id| own.ends_with(id)) {
+                        break;
+                    }
+                    assert!(began.elapsed() < Duration::from_secs(30), "another thread is taken for the worker");
+                }
+            }
+        });
+        runtime.block_on(task).unwrap();
+    }
 
     /// A thread that computed before it had ever slept was taken to wait for a lock, and its process was ended.
     #[test]
