@@ -68,6 +68,7 @@ impl Context {
             listener_places: Fair::new(usize::try_from(config.air().max_clients).unwrap_or(usize::MAX)),
             hls: autoradio_air::HlsListeners::default(),
             transcoders: autoradio_air::Transcoders::default(),
+            rendition_formats: autoradio_air::RenditionFormats::default(),
             metrics: metrics.air.clone(),
             reporter: Arc::new(Reporter::new(config.name.clone(), metrics.air.clone(), plain_addresses)),
             stop: stop.clone(),

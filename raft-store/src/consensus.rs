@@ -28,6 +28,7 @@ use crate::{
     disk_space::SpaceWatch,
     disk_waits::DiskWaits,
     election::Candidacy,
+    erasure::Eraser,
     handover::Chosen,
     identity,
     log::{End, LogStore},
@@ -153,23 +154,21 @@ impl Consensus {
                     tracing::warn!(%reason, "asking the other nodes for a snapshot");
                     let mut nodes = addresses::read(&dir);
                     nodes.remove(&identity.node_id);
-                    let fetched = snapshot_fetch::fetch(transport.as_ref(), &nodes, at_least).await;
-                    let kept = fetched.map_err(|asked| StoreError::SnapshotLost { dir, reason, at_least, asked })?;
-                    let what = "writing the snapshot that another node gave".to_owned();
-                    let written = snapshots.run(move |snapshots| snapshots.write(&kept)).await;
-                    written
-                        .map_err(std::io::Error::other)
-                        .and_then(|written| written)
-                        .map_err(|source| StoreError::Io { what, source })?;
+                    let fetched = snapshot_fetch::fetch(transport.as_ref(), &snapshots, &nodes, at_least).await;
+                    let state = fetched.map_err(|asked| StoreError::SnapshotLost { dir, reason, at_least, asked })?;
+                    snapshot_fetch::store(&snapshots, state).await?;
                     read().await?
                 }
                 state => state?,
             };
             let handing_on = vitals.hold("the task that hands on where the disk is full");
+            let erasing = vitals.hold("the task that erases deleted file content");
+            let eraser = Eraser::new(state.erasures(), log.clone(), &options);
             let parts = Parts { log, state, snapshots, space, vitals, flusher: Some(flusher) };
             let consensus = Self::run(&options, &identity, transport, parts).await?;
             addresses::keep(options.dir, consensus.watch_status());
             tokio::spawn(handing_on.around(consensus.clone().hand_on_when_full()));
+            tokio::spawn(erasing.around(eraser.run(consensus.clone())));
             Ok(consensus)
         })
     }

@@ -12,15 +12,18 @@ use std::{
 
 use crate::{
     StoreError,
-    disk::{Tree, Visit},
+    disk::{CONTENT_KEY_BYTES, Tree, Visit},
+    entry_files::EntryFiles,
     files,
     journal::Journal,
     memtable::Carried,
     sled_folder::{Blobs, damaged, open_sled, remove_leftovers},
 };
 
-/// The format of the folder. 2 had checksums in its records, 3 has a journal beside the database.
-pub(crate) const FORMAT: u8 = 3;
+/// The format of the folder. 2 had checksums in its records, 3 has a journal beside the database, 4 has [`EntryFiles`].
+pub(crate) const FORMAT: u8 = 4;
+/// A folder keeps this format until its first entry file is written, so that the release before can still open it.
+const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
 /// Written once when the database is made: sled takes a database whose beginning is damaged for an empty one, and a
 /// node that forgot its vote could vote twice.
 const MADE: &[u8] = b"made";
@@ -34,6 +37,7 @@ const CARRIED: &[u8] = b"carried";
 pub(crate) struct Database {
     log: sled::Tree,
     marks: sled::Tree,
+    entry_files: EntryFiles,
 }
 
 /// Makes durable what a [`Database`] has.
@@ -41,6 +45,7 @@ pub(crate) struct Sync {
     db: sled::Db,
     blobs: Blobs,
     file: File,
+    entry_files: EntryFiles,
 }
 
 impl Sync {
@@ -49,7 +54,8 @@ impl Sync {
         let before = self.blobs.names()?;
         self.db.flush().map_err(io::Error::other)?;
         self.blobs.sync(before)?;
-        self.file.sync_data()
+        self.file.sync_data()?;
+        self.entry_files.finish_removals()
     }
 }
 
@@ -75,10 +81,11 @@ impl Database {
         }
         let file = File::open(dir.join("db")).map_err(io_error("opening db in"))?;
         let tree = |name: &str| db.open_tree(name).map_err(|e| damaged(dir, &e));
-        let database = Self { log: tree("log")?, marks: tree("marks")? };
-        let mut sync = Sync { blobs: Blobs::of(dir.join("blobs")), db, file };
+        let entry_files = EntryFiles::open(dir).map_err(io_error("opening the entry files in"))?;
+        let database = Self { log: tree("log")?, marks: tree("marks")?, entry_files: entry_files.clone() };
+        let mut sync = Sync { blobs: Blobs::of(dir.join("blobs")), db, file, entry_files };
         match database.marks.get(MADE).map_err(|e| damaged(dir, &e))?.as_deref() {
-            Some(&[FORMAT]) => {}
+            Some(&[FORMAT_WITHOUT_ENTRY_FILES | FORMAT]) => {}
             Some(&[found]) if found > FORMAT => {
                 return Err(StoreError::Newer { dir: dir.to_owned(), found, known: FORMAT });
             }
@@ -88,7 +95,7 @@ impl Database {
                 Journal::make(dir).map_err(io_error("making the journal in"))?;
                 let id = RandomState::new().hash_one(std::process::id());
                 let mut marks = sled::Batch::default();
-                marks.insert(MADE, &[FORMAT]);
+                marks.insert(MADE, &[FORMAT_WITHOUT_ENTRY_FILES]);
                 marks.insert(JOURNAL, &id.to_be_bytes());
                 database.marks.apply_batch(marks).map_err(|e| damaged(dir, &e))?;
                 sync.run().map_err(io_error("syncing"))?;
@@ -123,7 +130,26 @@ impl Database {
     }
 
     pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.tree(tree).get(key)?.map(|value| value.to_vec()))
+        match self.tree(tree).get(key)? {
+            Some(value) if value.is_empty() && has_entry_file(tree, key) => self.read_entry_file(key),
+            value => Ok(value.map(|value| value.to_vec())),
+        }
+    }
+
+    /// `None` if the cell was removed since sled listed it.
+    fn read_entry_file(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        match self.entry_files.read(key) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !self.log.contains_key(key)? => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    fn write_entry_file(&self, key: &[u8], value: &[u8]) -> io::Result<()> {
+        if self.marks.get(MADE)?.as_deref() != Some(&[FORMAT]) {
+            self.entry_files.sync_parent()?;
+            self.marks.insert(MADE, &[FORMAT])?;
+        }
+        self.entry_files.write(key, value)
     }
 
     /// Shows the cells from `start` on, those from `end` on left out.
@@ -133,7 +159,14 @@ impl Database {
         }
         for found in self.tree(tree).range(start..end) {
             let (key, value) = found?;
-            if visit(&key, &value)?.is_break() {
+            // The release before carries such a cell from the journal into sled with its value.
+            let next = if value.is_empty() && has_entry_file(tree, &key) {
+                let Some(value) = self.read_entry_file(&key)? else { continue };
+                visit(&key, &value)?
+            } else {
+                visit(&key, &value)?
+            };
+            if next.is_break() {
                 break;
             }
         }
@@ -157,10 +190,23 @@ impl Database {
         let mut batch = sled::Batch::default();
         for (key, value) in cells {
             match value {
+                Some(value) if has_entry_file(tree, key) => {
+                    self.write_entry_file(key, value)?;
+                    batch.insert(key.as_slice(), &[]);
+                }
                 Some(value) => batch.insert(key.as_slice(), value.as_ref()),
-                None => batch.remove(key.as_slice()),
+                None => {
+                    batch.remove(key.as_slice());
+                    if has_entry_file(tree, key) {
+                        self.entry_files.remove_after_sync(key);
+                    }
+                }
             }
         }
         Ok(self.tree(tree).apply_batch(batch)?)
     }
+}
+
+fn has_entry_file(tree: Tree, key: &[u8]) -> bool {
+    tree == Tree::Log && key.len() == CONTENT_KEY_BYTES
 }

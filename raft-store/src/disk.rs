@@ -1,6 +1,6 @@
 //! What lies below log and snapshots: the seam at which a disk that loses things is put in for the real one.
 
-use std::{io, ops::ControlFlow, path::PathBuf, sync::Arc};
+use std::{fs::File, io, ops::ControlFlow, path::PathBuf, sync::Arc};
 
 /// A collection of cells in a [`Disk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -13,6 +13,10 @@ pub enum Tree {
 
 /// One change of one cell: its key, and its value, or `None` to remove it.
 pub type Cell = (Vec<u8>, Option<Vec<u8>>);
+
+/// The length of the keys of log entries that carry file content. A disk keeps those cells where it can erase them. Other keys of
+/// the log have 10 bytes.
+pub(crate) const CONTENT_KEY_BYTES: usize = 12;
 
 /// Is told when what was written before is durable, or why it is not.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
@@ -61,9 +65,25 @@ pub trait Disk: Send + Sync + 'static {
 
     /// Tells `moved`, from now on, of what the disk does besides what is waited for: a sync may have to wait for that.
     fn watch(&self, _moved: Moved) {}
+
+    /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such syncs to erase
+    /// all copies.
+    fn erase_with_next_sync(&self) {}
 }
 
-/// Where snapshots are kept, as files of one folder.
+/// Writes the bytes of a new file.
+pub type Fill<'a> = dyn FnMut(&mut dyn io::Write) -> io::Result<()> + 'a;
+
+/// An open file of [`Files`].
+#[derive(Debug)]
+pub enum Medium {
+    /// Its bytes.
+    Memory(Vec<u8>),
+    /// A file of the system.
+    Disk(File),
+}
+
+/// Where snapshots are kept, as files of one folder. The provided methods suit storage in memory.
 pub trait Files: Send + Sync + 'static {
     /// The folder, to be named in messages.
     fn folder(&self) -> PathBuf;
@@ -94,4 +114,38 @@ pub trait Files: Send + Sync + 'static {
     /// # Errors
     /// The system's.
     fn remove(&self, name: &str) -> io::Result<()>;
+
+    /// Opens a file for reading. It stays readable after it was replaced or removed.
+    ///
+    /// # Errors
+    /// The system's.
+    fn open(&self, name: &str) -> io::Result<Medium> {
+        self.read(name).map(Medium::Memory)
+    }
+
+    /// [`Files::replace`] for bytes that are produced bit by bit.
+    ///
+    /// # Errors
+    /// The system's, and those of `fill`.
+    fn replace_with(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        fill(&mut bytes)?;
+        self.replace(name, &bytes)
+    }
+
+    /// Creates an empty file without a name.
+    ///
+    /// # Errors
+    /// The system's.
+    fn create_temporary(&self) -> io::Result<Medium> {
+        Ok(Medium::Memory(Vec::new()))
+    }
+
+    /// Creates an empty file for the content of sound files; `None` keeps that content in memory.
+    ///
+    /// # Errors
+    /// The system's.
+    fn create_content_file(&self) -> io::Result<Option<File>> {
+        Ok(None)
+    }
 }

@@ -85,6 +85,11 @@ fn tell(dir: &Path, space: Space) {
     }
 }
 
+/// What a file system has left for this process.
+pub(crate) fn available_bytes(space: &rustix::fs::StatVfs) -> u64 {
+    space.f_bavail.saturating_mul(space.f_frsize)
+}
+
 /// What is available, and what is needed.
 fn look(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
     let space = rustix::fs::statvfs(dir)?;
@@ -93,7 +98,7 @@ fn look(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
         Err(_) => None,
     };
     let snapshots = largest.unwrap_or(0).saturating_mul(SNAPSHOTS);
-    Ok((space.f_bavail.saturating_mul(space.f_frsize), reserve_bytes.saturating_add(snapshots)))
+    Ok((available_bytes(&space), reserve_bytes.saturating_add(snapshots)))
 }
 
 #[cfg(test)]

@@ -2,10 +2,15 @@
 
 use std::{
     fs::{self, DirBuilder, File},
-    io::{self, Write},
+    io::{self, BufWriter, Write},
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::Path,
 };
+
+use crate::disk::Fill;
+
+/// How much of a large file is synced at a time: syncs of the log wait for what is on its way to the same disk.
+const SYNC_EVERY_BYTES: usize = 4 << 20;
 
 /// Makes a folder, if it is not there, and closes it to other users: logs and snapshots have the hashes of passwords.
 pub(crate) fn private_folder(dir: &Path) -> io::Result<()> {
@@ -30,13 +35,62 @@ pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
 /// Writes a file under a temporary name, fsyncs it, renames it, and fsyncs the folder: whatever happens, the old file
 /// or the new one is there.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_with(path, &mut |out| out.write_all(bytes))
+}
+
+/// [`replace`] for bytes that are produced bit by bit.
+pub(crate) fn replace_with(path: &Path, fill: &mut Fill<'_>) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
-    let mut file = File::create(&temporary)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    drop(file);
+    let mut out = BufWriter::new(SyncingWriter { file: File::create(&temporary)?, unsynced_bytes: 0 });
+    let written = fill(&mut out).and_then(|()| out.into_inner()?.file.sync_all());
+    if let Err(error) = written {
+        // On a full disk, the log needs that space.
+        if let Err(error) = fs::remove_file(&temporary) {
+            tracing::warn!(%error, file = %temporary.display(), "an unfinished file could not be removed");
+        }
+        return Err(error);
+    }
     fs::rename(&temporary, path)?;
     sync_folder(path.parent().unwrap_or(Path::new(".")))
+}
+
+/// Removes what a [`replace`] left in a folder when it was cut off.
+pub(crate) fn remove_unfinished(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension == "tmp") {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes a file, if it exists.
+pub(crate) fn remove_if_present(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Syncs its file after each [`SYNC_EVERY_BYTES`].
+struct SyncingWriter {
+    file: File,
+    unsynced_bytes: usize,
+}
+
+impl Write for SyncingWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unsynced_bytes >= SYNC_EVERY_BYTES {
+            self.file.sync_data()?;
+            self.unsynced_bytes = 0;
+        }
+        self.file.write(bytes).inspect(|written| self.unsynced_bytes += written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,18 @@
 //! Snapshot files in a folder of the file system.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io,
     path::{Path, PathBuf},
 };
 
-use crate::{disk::Files, files};
+use crate::{
+    disk::{Files, Fill, Medium},
+    files,
+};
+
+/// The file for the content of sound files, beside the folder of snapshots.
+pub(crate) const CONTENT_FILE: &str = "file-content";
 
 /// A folder of files, each whole or not there.
 pub(crate) struct FolderFiles {
@@ -13,15 +20,12 @@ pub(crate) struct FolderFiles {
 }
 
 impl FolderFiles {
-    /// Opens or makes the folder, and removes what a write left behind that was cut off.
+    /// Opens or makes the folder, and removes what an earlier process left behind.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&dir)?;
-        for entry in fs::read_dir(&dir)? {
-            let path = entry?.path();
-            if path.extension().is_some_and(|e| e == "tmp") {
-                fs::remove_file(path)?;
-            }
-        }
+        files::remove_unfinished(&dir)?;
+        // Not truncated: during a hand-over, the process before may still play from it.
+        files::remove_if_present(&dir.with_file_name(CONTENT_FILE))?;
         Ok(Self { dir })
     }
 }
@@ -50,5 +54,21 @@ impl Files for FolderFiles {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         fs::remove_file(self.dir.join(name))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Medium> {
+        File::open(self.dir.join(name)).map(Medium::Disk)
+    }
+
+    fn replace_with(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
+        files::replace_with(&self.dir.join(name), fill)
+    }
+
+    fn create_temporary(&self) -> io::Result<Medium> {
+        tempfile::tempfile_in(&self.dir).map(Medium::Disk)
+    }
+
+    fn create_content_file(&self) -> io::Result<Option<File>> {
+        File::create_new(self.dir.with_file_name(CONTENT_FILE)).map(Some)
     }
 }

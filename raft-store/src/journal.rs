@@ -100,6 +100,17 @@ impl Journal {
         (self.turn, self.at) = (1 - self.turn, 0);
     }
 
+    /// Overwrites the other file with zeros; none of its frames may be needed any more.
+    ///
+    /// # Errors
+    /// The system's.
+    pub(crate) fn erase_other(&mut self) -> io::Result<()> {
+        let file = &self.files[1 - self.turn];
+        file.set_len(FILE_BYTES as u64)?;
+        file.write_all_at(&vec![0; FILE_BYTES], 0)?;
+        file.sync_data()
+    }
+
     /// Writes a frame. It is durable when this returns.
     ///
     /// # Errors

@@ -7,7 +7,10 @@ use std::{
     io,
     ops::ControlFlow,
     path::Path,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use crate::{
@@ -31,6 +34,8 @@ pub(crate) struct SledDisk {
     flusher: Flusher,
     /// Who is told of what is carried.
     watched: Watched,
+    /// Whether the next sync is to erase a file of the journal.
+    erase: Arc<AtomicBool>,
 }
 
 type Watched = Arc<OnceLock<Moved>>;
@@ -40,17 +45,25 @@ struct Writer {
     recent: Arc<Mutex<Memtable>>,
     journal: Journal,
     carrier: Checkpointer,
+    erase: Arc<AtomicBool>,
 }
 
 impl Writer {
     fn sync(&mut self) -> io::Result<()> {
         self.carrier.check()?;
+        let erase = self.erase.swap(false, Ordering::AcqRel);
+        if erase {
+            self.carrier.keep_pace(usize::MAX)?;
+            self.journal.erase_other()?;
+            // Changing files takes a frame. This one removes a mark that never exists.
+            self.recent.lock().expect(UNPOISONED).write(Tree::Marks, vec![(b"erase".to_vec(), None)])?;
+        }
         let (number, body, picture) = {
             let mut recent = self.recent.lock().expect(UNPOISONED);
             let Some((number, body)) = recent.take() else { return Ok(()) };
             // A file that is full is left when the other one is carried. This frame is the first of the next one then, and all that
             // there is now is durable with it.
-            let is_left = !self.journal.has_room(&body) && self.carrier.is_idle();
+            let is_left = (erase || !self.journal.has_room(&body)) && self.carrier.is_idle();
             (number, body, is_left.then(|| recent.picture()))
         };
         if let Some(picture) = picture {
@@ -72,11 +85,12 @@ impl SledDisk {
     /// after the disk was dropped.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, JoinHandle<()>), StoreError> {
         let (database, sync) = Database::open(dir, new)?;
-        let watched = Watched::default();
-        let (recent, writer) = Self::replay(dir, &database, sync, &watched).map_err(|error| fault(dir, error))?;
+        let (watched, erase) = (Watched::default(), Arc::default());
+        let (recent, writer) =
+            Self::replay(dir, &database, sync, &watched, &erase).map_err(|error| fault(dir, error))?;
         let (flusher, thread) = Flusher::start(writer)
             .map_err(|source| StoreError::Io { what: "starting the thread that syncs the log".into(), source })?;
-        Ok((Self { recent, database, flusher, watched }, thread))
+        Ok((Self { recent, database, flusher, watched, erase }, thread))
     }
 
     /// What the journal has, and the database does not.
@@ -85,6 +99,7 @@ impl SledDisk {
         database: &Database,
         sync: Sync,
         watched: &Watched,
+        erase: &Arc<AtomicBool>,
     ) -> io::Result<(Arc<Mutex<Memtable>>, flusher::Sync)> {
         let (id, carried) = database.journal()?;
         let (journal, found) = Journal::open(dir, id, carried)?;
@@ -104,7 +119,7 @@ impl SledDisk {
             let picture = recent.lock().expect(UNPOISONED).picture();
             carrier.begin(found.other, picture)?;
         }
-        let mut writer = Writer { recent: recent.clone(), journal, carrier };
+        let mut writer = Writer { recent: recent.clone(), journal, carrier, erase: erase.clone() };
         Ok((recent, Box::new(move || writer.sync())))
     }
 }
@@ -174,6 +189,10 @@ impl Disk for SledDisk {
     fn watch(&self, moved: Moved) {
         // There is one log on it.
         drop(self.watched.set(moved));
+    }
+
+    fn erase_with_next_sync(&self) {
+        self.erase.store(true, Ordering::Release);
     }
 }
 

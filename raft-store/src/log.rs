@@ -1,6 +1,7 @@
 //! The log, vote and marks as cells of a [`Disk`].
 //!
-//! Entries are cut into pieces, which keeps sled from putting most of them into files of their own. Each record has a
+//! Entries are cut into pieces, which keeps sled from putting most of them into files of their own. An entry with file content is
+//! one cell with a longer key, which stays out of sled. Each record has a
 //! checksum of ours, and a witness beside the disk tells whether it gives all that was durable once.
 
 mod check;
@@ -17,7 +18,7 @@ use std::{
     },
 };
 
-use autoradio_machine::NodeId;
+use autoradio_machine::{Command, NodeId};
 use openraft::{
     EntryPayload, LogState, OptionalSend, RaftLogReader, StorageIOError, storage::LogFlushed, storage::RaftLogStorage,
 };
@@ -25,7 +26,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::oneshot;
 
 use crate::{
-    disk::{Disk, Tree},
+    disk::{CONTENT_KEY_BYTES, Disk, Tree},
     disk_waits::{DiskWaits, Wait},
     last_proposal::LastProposal,
     threads::Mutex,
@@ -159,6 +160,12 @@ impl LogStore {
         receiver.await.map_err(|_| io::Error::other("the log was closed"))?
     }
 
+    /// See [`Disk::erase_with_next_sync`].
+    pub(crate) async fn erase_removed(&self) -> io::Result<()> {
+        self.disk.erase_with_next_sync();
+        self.synced(|_| Ok(())).await
+    }
+
     /// Tells `done` when everything written before is durable, and notes it then: nobody waits for that.
     fn sync_before_noting(
         &self,
@@ -185,8 +192,13 @@ impl LogStore {
         let (mut cells, mut ends) = (Vec::new(), None);
         for entry in entries {
             let index = entry.log_id.index;
-            for (piece, bytes) in (0u16..).zip(encode(&index.to_be_bytes(), &entry)?.chunks(PIECE_BYTES)) {
-                cells.push((key(index, piece).to_vec(), Some(bytes.to_vec())));
+            let record = encode(&index.to_be_bytes(), &entry)?;
+            if carries_file_content(&entry) {
+                cells.push((content_key(index), Some(record)));
+            } else {
+                for (piece, bytes) in (0u16..).zip(record.chunks(PIECE_BYTES)) {
+                    cells.push((key(index, piece).to_vec(), Some(bytes.to_vec())));
+                }
             }
             ends = ends.map_or(Some((entry.log_id, entry.log_id)), |(first, _)| Some((first, entry.log_id)));
         }
@@ -281,6 +293,18 @@ fn key(index: u64, piece: u16) -> [u8; 10] {
     key[..8].copy_from_slice(&index.to_be_bytes());
     key[8..].copy_from_slice(&piece.to_be_bytes());
     key
+}
+
+/// It ends in zeros, so it reads as the first piece of its entry, also in earlier releases.
+fn content_key(index: u64) -> Vec<u8> {
+    let mut key = index.to_be_bytes().to_vec();
+    key.resize(CONTENT_KEY_BYTES, 0);
+    key
+}
+
+fn carries_file_content(entry: &Entry) -> bool {
+    let EntryPayload::Normal(payload) = &entry.payload else { return false };
+    payload.0.iter().any(|command| Command::decode(command).is_ok_and(|command| command.carries_file_content()))
 }
 
 fn invalid(what: &str) -> io::Error {

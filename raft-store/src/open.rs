@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 
-use autoradio_machine::{Machine, NodeId, SnapshotError};
+use autoradio_machine::{NodeId, SnapshotError};
 use autoradio_watched::News;
 use openraft::{Config, SnapshotPolicy};
 use tokio::{sync::watch, time::timeout};
@@ -20,7 +20,7 @@ use crate::{
     network, quarantine,
     quorum::Quorum,
     sled_folder::fault,
-    snapshot::{Kept, Snapshots},
+    snapshot::{Kept, Snapshots, State},
     state::StateMachine,
     types::Metrics,
     version_too_old::Outdated,
@@ -149,10 +149,13 @@ pub(crate) fn state(
         let (dir, asked) = (dir.to_owned(), "nobody was asked".into());
         return Err(StoreError::SnapshotLost { dir, reason, at_least: purged.index, asked });
     }
-    let snapshot_format = kept.as_ref().and_then(|kept| kept.machine.first().copied());
+    let reading = |source| StoreError::Io { what: format!("reading the snapshot in {}", dir.display()), source };
+    let first_byte = kept.as_ref().map(|kept| kept.machine.chunk(0, 1)).transpose().map_err(reading)?;
+    let snapshot_format = first_byte.and_then(|byte| byte.first().copied());
     log.find_first_release(snapshot_format).map_err(|error| fault(dir, error))?;
-    let machine = |Kept { meta, machine }: Kept| {
-        let machine = Machine::from_snapshot(&machine).map_err(|error| match error {
+    let machine = |kept: Kept| {
+        let State { meta, machine } = snapshots.load(kept).map_err(|error| match error {
+            SnapshotError::Io(source) => reading(source),
             SnapshotError::Newer { found, known } => StoreError::Newer { dir: dir.to_owned(), found, known },
             error @ SnapshotError::Damaged(_) => StoreError::Damaged { dir: dir.to_owned(), reason: error.to_string() },
         })?;

@@ -28,6 +28,9 @@ pub struct Options {
     /// What must stay free on the disk, besides room for two snapshots, for changes to be taken (default
     /// [`Options::SPACE_RESERVE_BYTES`]).
     pub space_reserve_bytes: u64,
+    /// How long deleted file content stays in the log and in snapshots (default 30 seconds). Followers catch up from the log
+    /// meanwhile, and deletions in a row share one new snapshot.
+    pub erase_after: Duration,
     /// The newest feature level that this node follows (default [`Level::KNOWN`]; tests are older, or newer).
     pub level: Level,
 }
@@ -56,6 +59,7 @@ impl Options {
             snapshot_every_entries: 5_000,
             keep_entries: 2_000,
             space_reserve_bytes: Self::SPACE_RESERVE_BYTES,
+            erase_after: Duration::from_secs(30),
             level: Level::KNOWN,
         }
     }

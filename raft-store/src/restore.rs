@@ -18,7 +18,7 @@ use openraft::{
 use crate::{
     Consensus, Identity, Observer, Options, StoreError, files,
     open::{self, Folder},
-    snapshot::{Kept, Snapshots},
+    snapshot::{Snapshots, State},
     state::StateMachine,
     types::{LogId, Membership, Peer, SnapshotMeta, StorageError},
     version_too_old::Outdated,
@@ -73,7 +73,7 @@ impl Consensus {
             last_membership: Membership::new(Some(first), openraft::Membership::new(vec![voters], nodes)),
             snapshot_id: "seed".into(),
         };
-        let written = Snapshots::new(storage.files.clone()).write(&Kept { meta, machine: machine.to_snapshot() });
+        let written = Snapshots::new(storage.files.clone()).write(&State { meta, machine: machine.clone() }).map(drop);
         drop((storage, witness, space));
         // The thread holds the database: it must be closed before its folder is moved.
         let closed = flusher.join().map_err(|_| std::io::Error::other("the thread that syncs the log panicked"));

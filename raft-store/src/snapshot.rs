@@ -1,17 +1,30 @@
 //! Snapshots as files: written whole or not at all, checked when read, two kept.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io::{self, BufReader, Read, Write},
+    sync::Arc,
+    time::Duration,
+};
 
+use autoradio_machine::{LogIndex, Machine, SnapshotError};
 use autoradio_watched::News;
+use crc32c::{Crc32cReader, Crc32cWriter};
 use tokio::{sync::watch, time::timeout};
 
-use crate::{StoreError, disk::Files, threads::Mutex, types::SnapshotMeta};
+use crate::{
+    StoreError, content_file::ContentFile, disk::Files, snapshot_data::SnapshotData, threads::Mutex,
+    types::SnapshotMeta,
+};
 
 /// The format that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
 const MAGIC: &[u8; 7] = b"ARSNAP\n";
 const KEPT: usize = 2;
 const CHECKSUM_BYTES: usize = 4;
+/// The magic, the format, and the length of openraft's description.
+const HEAD_BYTES: usize = MAGIC.len() + 1 + 4;
+/// What is read at once to verify a file.
+const READ_BYTES: usize = 64 << 10;
 
 /// How long it is waited before a snapshot that could not be written is tried again: at first, and at most.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
@@ -23,6 +36,8 @@ pub(crate) struct Snapshots {
     /// One is written, or looked for, at a time: a snapshot that is built and one that is received may come together.
     turn: Arc<Mutex<()>>,
     closed: Arc<watch::Sender<bool>>,
+    /// Where the states that are read from snapshots keep their file content.
+    pub(crate) content: ContentFile,
 }
 
 const UNPOISONED: &str = "nothing panics while it has the turn";
@@ -30,12 +45,19 @@ const UNPOISONED: &str = "nothing panics while it has the turn";
 /// A snapshot as it is kept: openraft's description, and the machine's bytes.
 pub(crate) struct Kept {
     pub(crate) meta: SnapshotMeta,
-    pub(crate) machine: Vec<u8>,
+    pub(crate) machine: SnapshotData,
+}
+
+/// A state that is to become a snapshot. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct State {
+    pub(crate) meta: SnapshotMeta,
+    pub(crate) machine: Machine,
 }
 
 impl Snapshots {
     pub(crate) fn new(files: Arc<dyn Files>) -> Self {
-        Self { files, turn: Arc::default(), closed: Arc::default() }
+        Self { content: ContentFile::new(files.clone()), files, turn: Arc::default(), closed: Arc::default() }
     }
 
     /// The consensus has stopped: nothing is tried again any more.
@@ -45,13 +67,16 @@ impl Snapshots {
 
     /// Writes a snapshot, and tries again until it is written or the consensus stops. openraft takes a failure for the end,
     /// while a process that has no descriptor left, or a disk that is full, gets over it.
-    pub(crate) async fn keep(&self, mut kept: Kept) -> io::Result<Kept> {
-        let (mut closed, mut wait) = (self.closed.subscribe(), RETRY.0);
+    pub(crate) async fn keep(&self, state: State) -> io::Result<Kept> {
+        let (mut closed, mut wait, state) = (self.closed.subscribe(), RETRY.0, Arc::new(state));
         loop {
-            let written = self.run(move |snapshots| (snapshots.write(&kept), kept)).await;
-            let (written, same) = written.map_err(io::Error::other)?;
-            let Err(error) = written else { return Ok(same) };
-            kept = same;
+            // Retrying does not bring lost content back; a restart does.
+            self.content.check()?;
+            let state = state.clone();
+            let error = match self.run(move |snapshots| snapshots.write(&state)).await.map_err(io::Error::other)? {
+                Ok(kept) => return Ok(kept),
+                Err(error) => error,
+            };
             tracing::warn!(%error, wait_ms = wait.as_millis(), "a snapshot could not be written; trying again");
             if timeout(wait, closed.until(|closed| *closed)).await.is_ok() {
                 return Err(error);
@@ -81,22 +106,47 @@ impl Snapshots {
         Ok(names)
     }
 
-    pub(crate) fn write(&self, kept: &Kept) -> io::Result<()> {
-        let meta = postcard::to_stdvec(&kept.meta).map_err(io::Error::other)?;
-        let mut bytes = Vec::with_capacity(kept.machine.len() + meta.len() + 32);
-        bytes.extend_from_slice(MAGIC);
-        bytes.push(FORMAT);
-        bytes.extend_from_slice(&u32::try_from(meta.len()).map_err(io::Error::other)?.to_be_bytes());
-        bytes.extend_from_slice(&meta);
-        bytes.extend_from_slice(&kept.machine);
-        bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+    pub(crate) fn write(&self, state: &State) -> io::Result<Kept> {
+        let meta = postcard::to_stdvec(&state.meta).map_err(io::Error::other)?;
+        let meta_length = u32::try_from(meta.len()).map_err(io::Error::other)?.to_be_bytes();
+        let head = [&MAGIC[..], &[FORMAT], &meta_length, &meta].concat();
         let _turn = self.turn.lock().expect(UNPOISONED);
-        let (index, term) = kept.meta.last_log_id.map_or((0, 0), |id| (id.index, id.leader_id.term));
-        self.files.replace(&format!("snapshot-{index:020}-{term:010}.snap"), &bytes)?;
+        let (index, term) = state.meta.last_log_id.map_or((0, 0), |id| (id.index, id.leader_id.term));
+        let name = format!("{}-{term:010}.snap", name_start(index));
+        self.files.replace_with(&name, &mut |out| {
+            let mut out = Crc32cWriter::new(out);
+            out.write_all(&head)?;
+            state.machine.write_snapshot(&mut out)?;
+            let checksum = out.crc32c();
+            out.write_all(&checksum.to_be_bytes())
+        })?;
+        let file = SnapshotData::new(self.files.open(&name)?)?;
         for old in self.names()?.into_iter().skip(KEPT) {
             self.files.remove(&old)?;
         }
-        Ok(())
+        let (start, end) = (head.len() as u64, file.length().saturating_sub(CHECKSUM_BYTES as u64));
+        Ok(Kept { meta: state.meta.clone(), machine: file.part(start..end.max(start)) })
+    }
+
+    /// Removes the snapshots that end before `index`; there must be a newer one.
+    pub(crate) fn remove_before(&self, index: LogIndex) -> io::Result<()> {
+        let _turn = self.turn.lock().expect(UNPOISONED);
+        let first_kept = name_start(index);
+        self.names()?.iter().filter(|name| **name < first_kept).try_for_each(|name| self.files.remove(name))
+    }
+
+    /// An empty place for a snapshot that is being received.
+    pub(crate) fn receiver(&self) -> SnapshotData {
+        self.files.create_temporary().and_then(SnapshotData::new).unwrap_or_else(|error| {
+            tracing::warn!(%error, "a temporary file cannot be created; the snapshot is received in memory");
+            SnapshotData::in_memory(Vec::new())
+        })
+    }
+
+    /// Decodes a snapshot, with its file content on disk.
+    pub(crate) fn load(&self, Kept { meta, machine: mut data }: Kept) -> Result<State, SnapshotError> {
+        data.rewind();
+        Ok(State { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
     }
 
     /// The newest snapshot that can be read, and what was wrong with newer ones.
@@ -106,8 +156,7 @@ impl Snapshots {
         let _turn = self.turn.lock().expect(UNPOISONED);
         let mut wrong = Vec::new();
         for name in self.names().map_err(listing)? {
-            let bytes = self.files.read(&name).map_err(|e| Unreadable::Damaged(e.to_string()));
-            match bytes.and_then(|bytes| read(&bytes)) {
+            match self.files.open(&name).and_then(SnapshotData::new).map_err(Unreadable::from).and_then(verify) {
                 Ok(kept) => return Ok((Some(kept), wrong)),
                 Err(Unreadable::Newer(found)) => return Err(StoreError::Newer { dir, found, known: FORMAT }),
                 Err(Unreadable::Damaged(reason)) => wrong.push(format!("{}: {reason}", dir.join(name).display())),
@@ -117,25 +166,49 @@ impl Snapshots {
     }
 }
 
+fn name_start(index: LogIndex) -> String {
+    format!("snapshot-{index:020}")
+}
+
 enum Unreadable {
     Newer(u8),
     Damaged(String),
 }
 
-fn read(bytes: &[u8]) -> Result<Kept, Unreadable> {
+impl From<io::Error> for Unreadable {
+    fn from(error: io::Error) -> Self {
+        Self::Damaged(error.to_string())
+    }
+}
+
+/// Reads a file through to check it, and finds its parts.
+fn verify(mut file: SnapshotData) -> Result<Kept, Unreadable> {
     let damaged = |reason: &str| Unreadable::Damaged(reason.to_owned());
-    let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(|| damaged("it is cut off"))?;
-    let rest = body.strip_prefix(MAGIC).ok_or_else(|| damaged("it is no snapshot"))?;
-    let (&format, rest) = rest.split_first().ok_or_else(|| damaged("it is cut off"))?;
-    if crc32c::crc32c(body) != u32::from_be_bytes(*checksum) {
+    let end = file.length().saturating_sub(CHECKSUM_BYTES as u64);
+    if end < HEAD_BYTES as u64 {
+        return Err(damaged("it is cut off"));
+    }
+    let mut body = BufReader::with_capacity(READ_BYTES, Crc32cReader::new((&mut file).take(end)));
+    let mut head = [0; HEAD_BYTES];
+    body.read_exact(&mut head)?;
+    let [magic @ .., format, a, b, c, d] = head;
+    if magic != *MAGIC {
+        return Err(damaged("it is no snapshot"));
+    }
+    io::copy(&mut body, &mut io::sink())?;
+    let checksum = body.into_inner().crc32c();
+    if file.chunk(end, CHECKSUM_BYTES)? != checksum.to_be_bytes() {
         return Err(damaged("its checksum is wrong"));
     }
     if format > FORMAT {
         return Err(Unreadable::Newer(format));
     }
-    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| damaged("it is cut off"))?;
-    let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
-    let (meta, machine) = rest.split_at_checked(length).ok_or_else(|| damaged("it is cut off"))?;
-    let meta = postcard::from_bytes(meta).map_err(|e| Unreadable::Damaged(e.to_string()))?;
-    Ok(Kept { meta, machine: machine.to_vec() })
+    let meta_length = u32::from_be_bytes([a, b, c, d]);
+    let start = HEAD_BYTES as u64 + u64::from(meta_length);
+    if start > end {
+        return Err(damaged("it is cut off"));
+    }
+    let meta = file.chunk(HEAD_BYTES as u64, meta_length as usize)?;
+    let meta = postcard::from_bytes(&meta).map_err(|e| Unreadable::Damaged(e.to_string()))?;
+    Ok(Kept { meta, machine: file.part(start..end) })
 }

@@ -3,16 +3,21 @@
 //! Log and vote are whole then, so that nothing was forgotten: any snapshot from the log's beginning on will do, since it
 //! holds what was committed and no more.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+    sync::Arc,
+    time::Duration,
+};
 
-use autoradio_machine::{LogIndex, Machine, NodeId};
+use autoradio_machine::{LogIndex, NodeId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Consensus, ConsensusError, RpcKind, Transport, network,
+    Consensus, ConsensusError, RpcKind, StoreError, Transport, network,
     read_index::{read, stopped},
-    snapshot::{Kept, Snapshots},
+    snapshot::{Kept, Snapshots, State},
     threads::Mutex,
     types::SnapshotMeta,
 };
@@ -70,12 +75,9 @@ impl Consensus {
             Some(kept) => kept,
             None => self.choose_snapshot(wanted.at_least).await?,
         };
-        let total = kept.machine.len();
-        let start = usize::try_from(wanted.offset).unwrap_or(total).min(total);
-        let end = total.min(start + PIECE_BYTES);
-        let bytes = Bytes::copy_from_slice(&kept.machine[start..end]);
-        let piece = Piece { meta: kept.meta.clone(), total_bytes: total as u64, bytes };
-        self.giving.set((end < total).then_some(kept));
+        let bytes = Bytes::from(kept.machine.chunk(wanted.offset, PIECE_BYTES).map_err(stopped)?);
+        let piece = Piece { meta: kept.meta.clone(), total_bytes: kept.machine.length(), bytes };
+        self.giving.set((wanted.offset.saturating_add(PIECE_BYTES as u64) < piece.total_bytes).then_some(kept));
         network::encode(&piece).map_err(stopped)
     }
 
@@ -96,17 +98,18 @@ impl Consensus {
 /// Asks the nodes in turn for a snapshot that reaches `at_least`; what the last one said where none gave one.
 pub(crate) async fn fetch(
     transport: &dyn Transport,
+    snapshots: &Snapshots,
     nodes: &BTreeMap<NodeId, String>,
     at_least: LogIndex,
-) -> Result<Kept, String> {
+) -> Result<State, String> {
     let mut last = "no other node is known".to_owned();
     for round in 0..ROUNDS {
         if round > 0 && !nodes.is_empty() {
             tokio::time::sleep(BETWEEN_ROUNDS).await;
         }
         for (node, addr) in nodes {
-            match fetch_from(transport, *node, addr, at_least).await {
-                Ok(kept) => return Ok(kept),
+            match fetch_from(transport, snapshots, *node, addr, at_least).await {
+                Ok(state) => return Ok(state),
                 Err(error) => last = error,
             }
         }
@@ -114,22 +117,39 @@ pub(crate) async fn fetch(
     Err(last)
 }
 
-async fn fetch_from(transport: &dyn Transport, node: NodeId, addr: &str, at_least: LogIndex) -> Result<Kept, String> {
-    let (mut machine, mut id): (Vec<u8>, Option<String>) = (Vec::new(), None);
+/// Writes what [`fetch`] gave.
+pub(crate) async fn store(snapshots: &Snapshots, state: State) -> Result<(), StoreError> {
+    let written = snapshots.run(move |snapshots| snapshots.write(&state).map(drop)).await;
+    let what = "writing the snapshot that another node gave".to_owned();
+    written.map_err(io::Error::other).and_then(|written| written).map_err(|source| StoreError::Io { what, source })
+}
+
+async fn fetch_from(
+    transport: &dyn Transport,
+    snapshots: &Snapshots,
+    node: NodeId,
+    addr: &str,
+    at_least: LogIndex,
+) -> Result<State, String> {
+    let mut machine = snapshots.run(Snapshots::receiver).await.map_err(|e| e.to_string())?;
+    let mut id: Option<String> = None;
     loop {
-        let wanted = Wanted { at_least, id: id.clone(), offset: machine.len() as u64 };
+        let wanted = Wanted { at_least, id: id.clone(), offset: machine.length() };
         let payload = network::encode(&wanted).map_err(|e| e.to_string())?;
         let answer = transport.call(node, addr.to_owned(), RpcKind::Fetch, payload, PIECE_LIMIT);
         let piece: Piece = network::decode(&answer.await.map_err(|e| e.to_string())?)?;
         if id.get_or_insert_with(|| piece.meta.snapshot_id.clone()) != &piece.meta.snapshot_id {
             return Err(format!("{node:x} changed to another snapshot meanwhile"));
         }
-        machine.extend_from_slice(&piece.bytes);
-        if machine.len() as u64 >= piece.total_bytes {
-            // Its checksum is looked at here.
-            Machine::from_snapshot(&machine).map_err(|e| format!("{node:x}: {e}"))?;
+        machine.write_all(&piece.bytes).map_err(|e| format!("the snapshot of {node:x} cannot be stored: {e}"))?;
+        if machine.length() >= piece.total_bytes {
             let kept = Kept { meta: piece.meta, machine };
-            return if reaches(&kept, at_least) { Ok(kept) } else { Err(format!("{node:x} has no newer snapshot")) };
+            if !reaches(&kept, at_least) {
+                return Err(format!("{node:x} has no newer snapshot"));
+            }
+            // Its checksum is looked at here.
+            let state = snapshots.run(move |snapshots| snapshots.load(kept)).await.map_err(|e| e.to_string())?;
+            return state.map_err(|e| format!("{node:x}: {e}"));
         }
         if piece.bytes.is_empty() || piece.total_bytes > SNAPSHOT_BYTES_MAX {
             return Err(format!("{node:x} gave a snapshot that does not end"));

@@ -1,9 +1,9 @@
 //! The machine as openraft drives it.
 #![allow(clippy::result_large_err, reason = "openraft's errors are as large as they are")]
 
-use std::{io::Cursor, sync::Arc};
+use std::{io, sync::Arc};
 
-use autoradio_machine::Machine;
+use autoradio_machine::{Command, Event, LogIndex, Machine, Rules};
 use openraft::{
     AnyError, EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, StorageIOError,
     storage::RaftStateMachine,
@@ -13,9 +13,11 @@ use crate::{
     Observer,
     applied::Applied,
     critical_tasks::CriticalTask,
+    erasure::Erasures,
     last_proposal::LastProposal,
     shared::SharedMachine,
-    snapshot::{Kept, Snapshots},
+    snapshot::{Kept, Snapshots, State},
+    snapshot_data::SnapshotData,
     types::{Entry, LogId, Membership, Outcome, Reply, Snapshot, SnapshotMeta, StorageError, TypeConfig},
     unsynced_appends::UnsyncedAppends,
     version_too_old::Outdated,
@@ -33,6 +35,7 @@ pub(crate) struct StateMachine {
     observer: Arc<dyn Observer>,
     unsynced: UnsyncedAppends,
     fate: LastProposal,
+    erasures: Erasures,
     pub(crate) outdated: Outdated,
     /// Told of the end of openraft's task that drives this.
     pub(crate) vital: Option<CriticalTask>,
@@ -51,6 +54,8 @@ impl StateMachine {
         observer.restored(&machine, index);
         let reached = Applied::default();
         reached.reached(index);
+        let erasures = Erasures::default();
+        erasures.note_state(&machine, index);
         Self {
             shared: SharedMachine::new(machine.clone()),
             machine,
@@ -61,6 +66,7 @@ impl StateMachine {
             observer,
             unsynced,
             fate,
+            erasures,
             outdated,
             vital: None,
         }
@@ -75,9 +81,36 @@ impl StateMachine {
         self.reached.clone()
     }
 
+    /// The entries that erased file content.
+    pub(crate) fn erasures(&self) -> Erasures {
+        self.erasures.clone()
+    }
+
+    /// Applies one command, and moves the file content that it wrote to disk. Fails if content could not be read: the outcome may
+    /// differ from that on other nodes then, and nobody must see it.
+    fn apply_command(
+        &mut self,
+        rules: Rules,
+        index: LogIndex,
+        command: &Command,
+        events: &mut Vec<Event>,
+    ) -> io::Result<Outcome> {
+        let level = self.machine.level();
+        let applied = self.machine.apply_by(rules, index, command);
+        self.snapshots.content.check()?;
+        self.machine.offload_content(&applied.events, &self.snapshots.content);
+        if self.machine.erased_content(&applied.events) {
+            self.erasures.note(index);
+        } else if self.machine.level() != level {
+            self.erasures.note_state(&self.machine, index);
+        }
+        events.extend(applied.events);
+        Ok(Outcome { revision: applied.revision, result: applied.result })
+    }
+
     /// Applies entries up to the first that this program cannot follow, and none from there on: it keeps what it has until it
     /// is replaced. To openraft they are applied all the same, since it takes an error for the end of all.
-    fn apply_all(&mut self, entries: Vec<Entry>) -> Vec<Reply> {
+    fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
         let (mut replies, mut events, mut index) = (Vec::with_capacity(entries.len()), Vec::new(), 0);
         let all = entries.len();
         if let Err(reason) = self.outdated.check(&self.machine) {
@@ -106,9 +139,7 @@ impl StateMachine {
                         }
                     };
                     for (rules, command) in &commands {
-                        let applied = self.machine.apply_by(*rules, entry.log_id.index, command);
-                        events.extend(applied.events);
-                        outcomes.push(Outcome { revision: applied.revision, result: applied.result });
+                        outcomes.push(self.apply_command(*rules, entry.log_id.index, command, &mut events)?);
                     }
                 }
             }
@@ -122,7 +153,7 @@ impl StateMachine {
             self.reached.reached(index);
         }
         replies.resize_with(all, || Reply(Vec::new()));
-        replies
+        Ok(replies)
     }
 }
 
@@ -132,30 +163,19 @@ fn failed(verb: ErrorVerb, error: &(impl std::error::Error + 'static)) -> Storag
 
 /// A snapshot about to be written, of the state as it was when this was made.
 pub(crate) struct Builder {
-    meta: SnapshotMeta,
-    machine: Machine,
+    state: State,
     snapshots: Snapshots,
-}
-
-impl Builder {
-    /// The state as bytes, made where it holds nobody up.
-    async fn encode(&self) -> Result<Kept, StorageError> {
-        let (meta, machine) = (self.meta.clone(), self.machine.clone());
-        let encoded = self.snapshots.run(move |_| Kept { meta, machine: machine.to_snapshot() }).await;
-        encoded.map_err(|e| failed(ErrorVerb::Write, &e))
-    }
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        let kept = self.encode().await?;
-        let kept = self.snapshots.keep(kept).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
+        let kept = self.snapshots.keep(self.state.clone()).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
         Ok(given(kept))
     }
 }
 
 fn given(kept: Kept) -> Snapshot {
-    Snapshot { meta: kept.meta, snapshot: Box::new(Cursor::new(kept.machine)) }
+    Snapshot { meta: kept.meta, snapshot: Box::new(kept.machine) }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
@@ -175,29 +195,25 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let settled = self.unsynced.settled(last.log_id.index).await;
             settled.map_err(|error| StorageIOError::write_logs(AnyError::new(&error)))?;
         }
-        Ok(self.apply_all(entries))
+        Ok(self.apply_all(entries).map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))?)
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         let snapshot_id = self.applied.map_or_else(|| "empty".into(), |id| format!("{}-{}", id.index, id.leader_id));
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone(), snapshot_id };
-        Builder { meta, machine: self.machine.clone(), snapshots: self.snapshots.clone() }
+        Builder { state: State { meta, machine: self.machine.clone() }, snapshots: self.snapshots.clone() }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
-        Ok(Box::new(Cursor::new(Vec::new())))
+    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotData>, StorageError> {
+        self.snapshots.run(Snapshots::receiver).await.map(Box::new).map_err(|e| failed(ErrorVerb::Write, &e))
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), StorageError> {
-        let kept = Kept { meta: meta.clone(), machine: snapshot.into_inner() };
-        let read = self.snapshots.run(move |_| (Machine::from_snapshot(&kept.machine), kept)).await;
-        let (machine, kept) = read.map_err(|e| failed(ErrorVerb::Read, &e))?;
-        let machine = machine.map_err(|e| failed(ErrorVerb::Read, &e))?;
-        self.snapshots.keep(kept).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Box<SnapshotData>) -> Result<(), StorageError> {
+        let received = Kept { meta: meta.clone(), machine: *snapshot };
+        let read = self.snapshots.run(move |snapshots| snapshots.load(received)).await;
+        let state = read.map_err(|e| failed(ErrorVerb::Read, &e))?.map_err(|e| failed(ErrorVerb::Read, &e))?;
+        let machine = state.machine.clone();
+        self.snapshots.keep(state).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
         let before = (std::mem::replace(&mut self.machine, machine.clone()), self.shared.publish(machine));
         // A large one takes a while to let go of.
         let dropped = self.snapshots.run(move |_| drop(before)).await;
@@ -205,6 +221,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         let index = meta.last_log_id.map_or(0, |id| id.index);
+        self.erasures.note_state(&self.machine, index);
         self.observer.restored(&self.machine, index);
         self.reached.reached(index);
         Ok(())
@@ -219,13 +236,18 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         // One that is older than the log's beginning would be of no use to anybody; the state is here.
         tracing::warn!(%wrong, "the newest snapshot cannot be read; it is written anew");
-        let kept = self.get_snapshot_builder().await.encode().await?;
-        let written = self.snapshots.run(move |snapshots| (snapshots.write(&kept), kept)).await;
-        let (written, kept) = written.map_err(|e| failed(ErrorVerb::Write, &e))?;
-        if let Err(error) = written {
-            // Whoever asks needs it, and not the file. Nothing is applied until he has it, so that nothing is tried again.
-            tracing::warn!(%error, "a snapshot could not be written; it is given from memory");
-        }
+        let state = self.get_snapshot_builder().await.state;
+        let written = self.snapshots.run(move |snapshots| {
+            snapshots.write(&state).or_else(|error| {
+                // Whoever asks needs it, and not the file. Nothing is applied until he has it, so that nothing is tried again.
+                tracing::warn!(%error, "a snapshot could not be written; it is given from memory");
+                let mut machine = SnapshotData::in_memory(Vec::new());
+                state.machine.write_snapshot(&mut machine)?;
+                machine.rewind();
+                Ok::<_, io::Error>(Kept { meta: state.meta, machine })
+            })
+        });
+        let kept = written.await.map_err(|e| failed(ErrorVerb::Write, &e))?.map_err(|e| failed(ErrorVerb::Read, &e))?;
         Ok(Some(given(kept)))
     }
 }

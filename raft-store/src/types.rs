@@ -1,10 +1,10 @@
 //! openraft's types, filled in. They stay in this crate.
 
-use std::io::Cursor;
-
 use autoradio_machine::{NodeId, Refusal, Response, Revision};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+
+use crate::snapshot_data::SnapshotData;
 
 openraft::declare_raft_types!(
     /// The types that openraft works with here.
@@ -13,7 +13,7 @@ openraft::declare_raft_types!(
         R = Reply,
         NodeId = NodeId,
         Node = Peer,
-        SnapshotData = Cursor<Vec<u8>>,
+        SnapshotData = SnapshotData,
 );
 
 /// Commands as the log carries them: those that were proposed together, each as the machine's own bytes.

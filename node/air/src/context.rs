@@ -76,6 +76,8 @@ pub struct Context {
     pub handover: Arc<Handover>,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
+    /// The formats of the files that fallbacks play.
+    pub rendition_formats: crate::RenditionFormats,
     /// What is counted here.
     pub metrics: Arc<Metrics>,
     /// Where events and visits are told.

@@ -34,6 +34,7 @@ mod transcoders;
 pub use context::{Config, Context, ProgramMode};
 pub use duration_metric::{Samples, Timer};
 pub use fabric::Fabric;
+pub use fallback::RenditionFormats;
 pub use hls_listeners::HlsListeners;
 pub use https_ports::HttpsPorts;
 pub use icecast::{IcecastError, icecast_version};

@@ -119,7 +119,7 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
         // etcd's server sends this one so, whatever its table says.
         Refusal::NotEnoughStarted => Code::Unknown,
         Refusal::NotReadOnly => Code::Internal,
-        Refusal::Corrupt => Code::DataLoss,
+        Refusal::Corrupt | Refusal::ContentUnreadable { .. } => Code::DataLoss,
         Refusal::MountRight { .. } => Code::PermissionDenied,
         Refusal::Auth(refusal) => auth_code(refusal),
     };

@@ -2,13 +2,16 @@
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{
-    Command, DeleteRequest, FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, Machine, Mount, MountName, StoredFile,
-    put_file_piece,
+    Command, DeleteRequest, FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, Machine, Mount, MountName, Op, StoredFile,
+    TxnRequest, put_file_piece,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use tonic::Status;
 
 use super::error::from_raft;
+
+/// A transaction takes 128 operations at most.
+const DELETES_PER_COMMAND: usize = 100;
 
 /// Stores one piece, and the file with its last; gives the upload's number.
 pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileRequest) -> Result<u64, Status> {
@@ -38,7 +41,11 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileReques
         let file = StoredFile { content, bytes };
         raft.read(|machine| machine.file_pieces(file))
             .ok_or_else(|| Status::aborted("it stood still for too long; try again"))?;
+        let replaced = raft.read(|machine| machine.file(&name));
         propose(raft, asker, name.put(file)).await?;
+        if let Some(replaced) = replaced {
+            delete_leftovers(raft, &name, replaced).await;
+        }
     }
     Ok(content)
 }
@@ -55,11 +62,24 @@ async fn propose(raft: &RaftHandle, asker: &Asker, command: Command) -> Result<(
     raft.propose_as(asker, command).await.map(drop).map_err(|error| from_raft(&error))
 }
 
+/// Frees the space of a file that was deleted or replaced. The leader's sweep deletes what is left after a failure.
+async fn delete_leftovers(raft: &RaftHandle, name: &FileName, old: StoredFile) {
+    let deletes = raft.read(|machine| machine.leftovers_of(name, old));
+    for batch in deletes.chunks(DELETES_PER_COMMAND) {
+        let success = batch.iter().cloned().map(Op::Delete).collect();
+        if let Err(error) = raft.propose(Command::Txn(TxnRequest { success, ..TxnRequest::default() })).await {
+            tracing::info!(%error, file = %name, "the old content of the file is left to the next sweep");
+            return;
+        }
+    }
+}
+
 /// All files.
 pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
+    let users = machine.users_by_file();
     let info = |(name, file): (FileName, StoredFile)| {
-        let users = machine.file_users(&name);
-        let is_ready = |mount: &&MountName| machine.rendition(&name, mount).is_some_and(|made| made.of == file);
+        let users = users.get(&name).map_or(&[][..], Vec::as_slice);
+        let is_ready = |mount: &&&MountName| machine.rendition(&name, mount).is_some_and(|made| made.of == file);
         FileInfo {
             name: name.to_string(),
             bytes: file.bytes as u64,
@@ -70,17 +90,19 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     machine.files().into_iter().map(info).collect()
 }
 
-/// Deletes a file that is no mount's fallback; the leader sweeps its pieces away.
+/// Deletes a file that is no mount's fallback, with its content.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Result<(), Status> {
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
-    raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
+    let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
         let why =
             format!("it is a fallback of {mount}; give that another first: radioctl edit-mount {mount} --fallback …");
         return Err(Status::failed_precondition(why));
     }
-    propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await
+    propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;
+    delete_leftovers(raft, &name, file).await;
+    Ok(())
 }
 
 /// Refuses a mount whose fallback is a file that is not there.

@@ -45,6 +45,12 @@ impl Journal {
         (self.turn, self.frames) = (1 - self.turn, 0);
     }
 
+    pub(crate) fn erase_other(&mut self) -> io::Result<()> {
+        turn();
+        self.platter.lock().expect("no panic").files[1 - self.turn].clear();
+        Ok(())
+    }
+
     pub(crate) fn append(&mut self, number: u64, body: &[u8]) -> io::Result<()> {
         turn();
         let mut platter = self.platter.lock().expect("no panic");

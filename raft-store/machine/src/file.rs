@@ -6,12 +6,19 @@
 //!
 //! From [`crate::Level::THIRD`] on, the content of a piece leaves the key history as soon as the piece is deleted or overwritten.
 
-use std::{collections::BTreeSet, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{Command, DeleteRequest, Fallback, KeyValue, Machine, MountName, PutRequest, Span, values};
+use crate::{
+    Command, ContentStore, DeleteRequest, Event, EventKind, Fallback, Level, Machine, MountName, Op, PutRequest, Span,
+    TxnRequest, Value, mvcc::Pair, values,
+};
 
 const NAMES: &str = "autoradio-files/names/";
 const RENDITIONS: &str = "autoradio-files/renditions/";
@@ -21,7 +28,7 @@ pub(crate) const PIECES: &str = "autoradio-files/pieces/";
 pub const FILE_PIECE_BYTES: usize = 256 << 10;
 /// The largest file: an hour at 128 kbit/s.
 pub const FILE_BYTES_MAX: usize = 64 << 20;
-/// All files and what was made of them together: each node has them in memory.
+/// All files and what was made of them together: every snapshot and every backup holds all of them.
 pub const FILES_BYTES_MAX: usize = 256 << 20;
 const NAME_BYTES_MAX: usize = 128;
 
@@ -124,14 +131,58 @@ pub fn put_file_piece(content: ContentId, offset_bytes: usize, piece: Bytes) -> 
     put(format!("{}{offset_bytes:010}", pieces_of(content)).into(), piece)
 }
 
+/// Deletes all keys below a prefix that ends in a slash.
+fn delete_below(prefix: String) -> DeleteRequest {
+    DeleteRequest { range_end: end_of(&prefix).into(), key: prefix.into(), ..DeleteRequest::default() }
+}
+
+impl Command {
+    /// Whether it carries file content, on any path of a transaction.
+    #[must_use]
+    pub fn carries_file_content(&self) -> bool {
+        fn in_txn(txn: &TxnRequest) -> bool {
+            txn.success.iter().chain(&txn.failure).any(|op| match op {
+                Op::Put(put) => is_file_piece(&put.key),
+                Op::Txn(inner) => in_txn(inner),
+                Op::Range(_) | Op::Delete(_) => false,
+            })
+        }
+        match self {
+            Self::Put(put) => is_file_piece(&put.key),
+            Self::Txn(txn) => in_txn(txn),
+            Self::As(asked) => asked.command.carries_file_content(),
+            _ => false,
+        }
+    }
+}
+
 impl Machine {
-    fn below(&self, prefix: &str) -> Vec<KeyValue> {
+    /// Moves the file content that the last command wrote out of memory; `events` are that command's.
+    pub fn offload_content(&mut self, events: &[Event], store: &dyn ContentStore) {
+        for event in events.iter().filter(|event| event.kind == EventKind::Put && is_file_piece(&event.kv.key)) {
+            self.store.offload(&event.kv.key, store);
+        }
+    }
+
+    /// Whether the last command, whose events these are, erased file content from the history.
+    #[must_use]
+    pub fn erased_content(&self, events: &[Event]) -> bool {
+        self.level >= Level::THIRD && events.iter().any(|event| event.prev_kv.is_some() && is_file_piece(&event.kv.key))
+    }
+
+    /// Whether any command since the last compaction may have erased file content.
+    #[must_use]
+    pub fn may_have_erased_content(&self) -> bool {
+        self.level >= Level::THIRD && self.store.has_pieces()
+    }
+
+    fn below(&self, prefix: &str) -> Vec<Pair<'_>> {
         let end = end_of(prefix);
-        self.store.newest(Span { start: prefix.as_bytes(), end: end.as_bytes() }).map(|pair| pair.to_kv()).collect()
+        self.store.newest(Span { start: prefix.as_bytes(), end: end.as_bytes() }).collect()
     }
 
     fn json_at<T: DeserializeOwned>(&self, key: &[u8]) -> Option<T> {
-        serde_json::from_slice(&self.store.newest(Span { start: key, end: b"" }).next()?.to_kv().value).ok()
+        serde_json::from_slice(self.store.get(key)?.value).ok()
     }
 
     /// A file, if there is one of this name.
@@ -143,9 +194,9 @@ impl Machine {
     /// All files, by name.
     #[must_use]
     pub fn files(&self) -> Vec<(FileName, StoredFile)> {
-        let named = |kv: &KeyValue| {
-            let name = std::str::from_utf8(&kv.key).ok()?.strip_prefix(NAMES)?.parse().ok()?;
-            Some((name, serde_json::from_slice(&kv.value).ok()?))
+        let named = |pair: &Pair<'_>| {
+            let name = std::str::from_utf8(pair.key).ok()?.strip_prefix(NAMES)?.parse().ok()?;
+            Some((name, serde_json::from_slice(pair.value).ok()?))
         };
         self.below(NAMES).iter().filter_map(named).collect()
     }
@@ -156,11 +207,11 @@ impl Machine {
         self.json_at(&name.rendition_key(mount))
     }
 
-    /// A file's bytes, which are shared and not copied; `None` where some are missing.
+    /// A file's pieces, not read yet; `None` if some are missing.
     #[must_use]
-    pub fn file_pieces(&self, file: StoredFile) -> Option<Vec<Bytes>> {
-        let pieces: Vec<_> = self.below(&pieces_of(file.content)).into_iter().map(|kv| kv.value).collect();
-        (pieces.iter().map(Bytes::len).sum::<usize>() == file.bytes).then_some(pieces)
+    pub fn file_pieces(&self, file: StoredFile) -> Option<Vec<Value>> {
+        let pieces: Vec<_> = self.below(&pieces_of(file.content)).iter().map(|pair| pair.whole_value.clone()).collect();
+        (pieces.iter().map(Value::len).sum::<usize>() == file.bytes).then_some(pieces)
     }
 
     /// Whether so many bytes more of files can be kept.
@@ -168,13 +219,12 @@ impl Machine {
     /// # Errors
     /// That they cannot, and what to do.
     pub fn check_room_for_files(&self, more_bytes: usize) -> Result<(), String> {
-        let kept: usize = self.below(PIECES).iter().map(|kv| kv.value.len()).sum();
+        let kept: usize = self.below(PIECES).iter().map(|pair| pair.whole_value.len()).sum();
         if kept.saturating_add(more_bytes) <= FILES_BYTES_MAX {
             return Ok(());
         }
         Err(format!(
-            "files and what is made of them may take {} MiB together; delete one (radioctl delete-file), and its room is free \
-             within two minutes",
+            "files and their transcoded copies may take {} MiB together; delete one with radioctl delete-file",
             FILES_BYTES_MAX >> 20
         ))
     }
@@ -187,31 +237,69 @@ impl Machine {
         users.map(|(name, _)| name.clone()).collect()
     }
 
+    /// The mounts that have a file for a fallback, by the file's name.
+    #[must_use]
+    pub fn users_by_file(&self) -> BTreeMap<&FileName, Vec<&MountName>> {
+        let mut users: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (path, mount) in &self.catalog.mounts {
+            for name in BTreeSet::from_iter(mount.files()) {
+                users.entry(name).or_default().push(path);
+            }
+        }
+        users
+    }
+
     /// What deletes renditions that no mount wants and pieces that belong to nothing, each with the number of its keys: that of an
     /// upload which is under way grows.
     #[must_use]
     pub fn unused_files(&self) -> Vec<(DeleteRequest, usize)> {
-        let (mut renditions, mut contents) = (BTreeSet::new(), BTreeSet::new());
-        for (name, file) in self.files() {
-            contents.insert(pieces_of(file.content));
-            for mount in self.file_users(&name) {
-                renditions.insert(name.rendition_key(&mount));
-                contents.extend(self.rendition(&name, &mount).map(|made| pieces_of(made.file.content)));
-            }
+        let (renditions, contents) = self.used_files();
+        let unwanted = self.below(RENDITIONS).into_iter().filter(|pair| !renditions.contains(pair.key));
+        let mut unused: Vec<_> = unwanted.map(|pair| (delete_key(pair.key), 1)).collect();
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        for prefix in self.below(PIECES).iter().filter_map(|pair| upload_of(pair.key)) {
+            *counts.entry(prefix).or_default() += 1;
         }
-        let delete = |key, range_end| DeleteRequest { key, range_end, ..DeleteRequest::default() };
-        let unwanted = self.below(RENDITIONS).into_iter().filter(|kv| !renditions.contains(&kv.key));
-        let mut unused: Vec<_> = unwanted.map(|kv| (delete(kv.key, Bytes::new()), 1)).collect();
-        let content = |kv: &KeyValue| {
-            let (id, _) = std::str::from_utf8(&kv.key).ok()?.strip_prefix(PIECES)?.split_once('/')?;
-            Some(format!("{PIECES}{id}/"))
-        };
-        let there: BTreeSet<_> = self.below(PIECES).iter().filter_map(content).collect();
-        for prefix in there.difference(&contents) {
-            unused.push((delete(prefix.clone().into(), end_of(prefix).into()), self.below(prefix).len()));
-        }
+        counts.retain(|prefix, _| !contents.contains(prefix));
+        unused.extend(counts.into_iter().map(|(prefix, count)| (delete_below(prefix), count)));
         unused
     }
+
+    /// What deletes the leftovers of a file that was just deleted or replaced: its pieces, and its renditions that no mount uses.
+    /// Unlike [`Machine::unused_files`], this never includes an upload in progress.
+    #[must_use]
+    pub fn leftovers_of(&self, name: &FileName, old: StoredFile) -> Vec<DeleteRequest> {
+        let (renditions, contents) = self.used_files();
+        let mut unwanted = self.below(&format!("{RENDITIONS}{name}/"));
+        unwanted.retain(|pair| !renditions.contains(pair.key));
+        let made = unwanted.iter().filter_map(|pair| serde_json::from_slice::<Rendition>(pair.value).ok());
+        let prefixes = made.map(|made| made.file).chain([old]).map(|file| pieces_of(file.content));
+        let pieces = prefixes.filter(|prefix| !contents.contains(prefix)).map(delete_below);
+        unwanted.iter().map(|pair| delete_key(pair.key)).chain(pieces).collect()
+    }
+
+    /// The keys of the renditions that mounts use, and the prefixes of the pieces of those renditions and of all files.
+    fn used_files(&self) -> (BTreeSet<Bytes>, BTreeSet<String>) {
+        let (users, mut renditions, mut contents) = (self.users_by_file(), BTreeSet::new(), BTreeSet::new());
+        for (name, file) in self.files() {
+            contents.insert(pieces_of(file.content));
+            for mount in users.get(&name).into_iter().flatten() {
+                renditions.insert(name.rendition_key(mount));
+                contents.extend(self.rendition(&name, mount).map(|made| pieces_of(made.file.content)));
+            }
+        }
+        (renditions, contents)
+    }
+}
+
+fn delete_key(key: &Bytes) -> DeleteRequest {
+    DeleteRequest { key: key.clone(), ..DeleteRequest::default() }
+}
+
+/// The prefix that a piece shares with the other pieces of its upload.
+fn upload_of(key: &[u8]) -> Option<String> {
+    let (id, _) = std::str::from_utf8(key).ok()?.strip_prefix(PIECES)?.split_once('/')?;
+    Some(format!("{PIECES}{id}/"))
 }
 
 #[cfg(test)]
@@ -246,7 +334,7 @@ mod tests {
         apply(&mut machine, put(live.key(), Mount::default().to_json()));
         sweep(&mut machine);
         assert_eq!((machine.rendition(&name, &live), machine.file_pieces(made)), (None, None));
-        assert_eq!(machine.file_pieces(file).unwrap().concat(), b"abcd");
+        assert_eq!(machine.file_pieces(file).unwrap(), ["ab", "cd"].map(|piece| Value::Resident(piece.into())));
         assert_eq!(machine.files(), [(name, file)]);
     }
 }

@@ -1,11 +1,11 @@
 //! The state in two parts, for files of etcd's form: every version of every key, which etcd has as well, and the rest.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, io, sync::Arc};
 
 use bytes::Bytes;
 
 use crate::{
-    EventKind, KeyValue, LeaseId, Machine, Permission, Revision, SnapshotError, User,
+    EventKind, KeyValue, LeaseId, Machine, Permission, Revision, SnapshotError, User, Value,
     auth::{Auth, AuthState},
     machine::{LEASE_TTL_MAX_S, LEASE_TTL_MIN_S},
     mvcc::{Mvcc, Version},
@@ -20,6 +20,27 @@ pub struct Record {
     pub sub: u32,
     /// The pair; of one that was deleted, key and mod revision.
     pub kv: KeyValue,
+}
+
+/// A [`Record`] whose value has not been read yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredRecord {
+    /// The record, with an empty value.
+    pub record: Record,
+    /// Its value.
+    pub value: Value,
+}
+
+impl StoredRecord {
+    /// The record with its value.
+    ///
+    /// # Errors
+    /// See [`Value::load`].
+    pub fn load(self) -> io::Result<Record> {
+        let Self { mut record, value } = self;
+        record.kv.value = value.load()?;
+        Ok(record)
+    }
 }
 
 /// What there is of a real etcd that means something here.
@@ -44,23 +65,24 @@ pub struct Foreign {
 impl Machine {
     /// All versions that are kept, in the order in which they were written.
     #[must_use]
-    pub fn records(&self) -> Vec<Record> {
+    pub fn records(&self) -> Vec<StoredRecord> {
         let mut records = Vec::new();
         for (key, versions) in self.store.versions() {
             records.extend(versions.into_iter().map(|version| {
                 let kv = KeyValue {
                     key: key.clone(),
-                    value: version.value.clone().unwrap_or_default(),
+                    value: Bytes::new(),
                     create_revision: version.create_revision,
                     mod_revision: version.mod_revision,
                     version: version.version,
                     lease: version.lease,
                 };
                 let kind = if version.value.is_some() { EventKind::Put } else { EventKind::Delete };
-                Record { kind, sub: version.sub, kv }
+                let value = version.value.clone().unwrap_or_default();
+                StoredRecord { record: Record { kind, sub: version.sub, kv }, value }
             }));
         }
-        records.sort_unstable_by_key(place);
+        records.sort_unstable_by_key(|stored| place(&stored.record));
         records
     }
 
@@ -114,7 +136,7 @@ fn by_key(mut records: Vec<Record>) -> BTreeMap<Bytes, Vec<Version>> {
     let mut keys: BTreeMap<Bytes, Vec<Version>> = BTreeMap::new();
     for Record { kind, sub, kv } in records {
         let KeyValue { key, value, create_revision, mod_revision, version, lease } = kv;
-        let value = (kind == EventKind::Put).then_some(value);
+        let value = (kind == EventKind::Put).then_some(Value::Resident(value));
         let versions = keys.entry(key).or_default();
         versions.pop_if(|last| last.mod_revision == mod_revision);
         versions.push(Version { mod_revision, sub, create_revision, version, lease, value });

@@ -43,6 +43,7 @@ mod span;
 mod transcode;
 mod trust;
 mod txn;
+mod value;
 mod values;
 
 pub use alarm::{Alarm, AlarmKind};
@@ -64,7 +65,7 @@ pub use feature_level::Level;
 pub use file::{
     ContentId, FILE_BYTES_MAX, FILE_PIECE_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile, put_file_piece,
 };
-pub use history::{Foreign, Record};
+pub use history::{Foreign, Record, StoredRecord};
 pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{
@@ -92,3 +93,4 @@ pub use transcode::{Codec, StereoMode, TRANSCODER_PRIORITY, Transcode};
 pub use trust::{
     TOKEN_TTL_MAX_MS, TlsChange, Token, TokenId, TokenJoin, TokenState, Trust, TrustCommand, TrustRefusal,
 };
+pub use value::{ContentStore, StoredContent, Value};

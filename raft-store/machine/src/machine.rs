@@ -13,7 +13,7 @@ use crate::{
     auth::Auth,
     budget::Budget,
     first_release, member,
-    mvcc::{Mvcc, Pair},
+    mvcc::Mvcc,
     rules,
     schema::{self, Kind},
     span::Span,
@@ -164,7 +164,8 @@ impl Machine {
         if before.is_none() && (request.ignore_value || request.ignore_lease) {
             return Err(Refusal::KeyNotFound);
         }
-        let value = before.filter(|_| request.ignore_value).map_or(&request.value, |pair| pair.value).clone();
+        let kept = before.filter(|_| request.ignore_value).map(|pair| pair.whole_value.load()).transpose()?;
+        let value = kept.unwrap_or_else(|| request.value.clone());
         let lease = before.filter(|_| request.ignore_lease).map_or(request.lease, |pair| pair.version.lease);
         if lease != 0 {
             let keys = &self.leases.get(&lease).ok_or(Refusal::LeaseNotFound)?.keys;
@@ -174,9 +175,7 @@ impl Machine {
             }
         }
         self.check_put(&request.key, &value, lease)?;
-        let before = before.filter(|_| request.prev_kv);
-        before.map_or(Ok(()), |pair| budget.answer(pair.key, pair.value))?;
-        let prev_kv = before.map(Pair::to_kv);
+        let prev_kv = before.filter(|_| request.prev_kv).map(|pair| pair.answer(budget)).transpose()?;
         self.store.put(&request.key, value, lease);
         Ok(Response::Put { prev_kv })
     }
@@ -202,8 +201,7 @@ impl Machine {
         for pair in spans.flat_map(|span| self.store.newest(span)) {
             budget.look()?;
             if request.prev_kv {
-                budget.answer(pair.key, pair.value)?;
-                prev_kvs.push(pair.to_kv());
+                prev_kvs.push(pair.answer(budget)?);
             }
             gone.push(pair.key.clone());
         }

@@ -8,16 +8,17 @@
 //! is read most does not grow with history.
 
 mod file_content;
+mod version;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use imbl::OrdMap;
-use serde::{Deserialize, Serialize};
 
+pub(crate) use self::version::{Pair, Version};
 use crate::{
-    Event, EventKind, KeyValue, LeaseId, RangeRequest, RangeResponse, Refusal, Revision, budget::Budget,
-    quota::VERSION_BYTES, range::select, schema, span::Span,
+    Event, EventKind, KeyValue, LeaseId, RangeRequest, RangeResponse, Refusal, Revision, Value, budget::Budget,
+    file::is_file_piece, quota::VERSION_BYTES, range::select, schema, span::Span,
 };
 
 /// The revision of an empty store, as in etcd.
@@ -26,17 +27,8 @@ const FIRST_REVISION: Revision = 1;
 /// Changes that one compaction goes through, of whole revisions: some ten milliseconds' work, on all nodes at once.
 const COMPACTED_AT_ONCE: usize = 10_000;
 
-/// One version of a key; without a value it is a tombstone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Version {
-    pub(crate) mod_revision: Revision,
-    /// Place among the changes of one revision.
-    pub(crate) sub: u32,
-    pub(crate) create_revision: Revision,
-    pub(crate) version: i64,
-    pub(crate) lease: LeaseId,
-    pub(crate) value: Option<Bytes>,
-}
+/// Bytes of file content that count as one change in a window of history, so that a window reads about a megabyte at most.
+const CONTENT_BYTES_PER_CHANGE: usize = 100;
 
 /// All keys with all versions that are not compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,26 +83,6 @@ fn merged<'a>(
         (None, _) => gone.next(),
         _ => live.next(),
     })
-}
-
-/// A pair as it is stored: to look at, or to make a [`KeyValue`] of.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Pair<'a> {
-    pub(crate) key: &'a Bytes,
-    pub(crate) version: &'a Version,
-    pub(crate) value: &'a Bytes,
-}
-
-impl<'a> Pair<'a> {
-    /// Nothing for a tombstone.
-    fn of(key: &'a Bytes, version: &'a Version) -> Option<Self> {
-        version.value.as_ref().map(|value| Self { key, version, value })
-    }
-
-    pub(crate) fn to_kv(self) -> KeyValue {
-        let Version { mod_revision, create_revision, version, lease, .. } = *self.version;
-        KeyValue { key: self.key.clone(), value: self.value.clone(), create_revision, mod_revision, version, lease }
-    }
 }
 
 impl Mvcc {
@@ -250,7 +222,8 @@ impl Mvcc {
             let more = i64::from(last.mod_revision != revision);
             (last.create_revision, last.version + more)
         });
-        self.write(key, Version { mod_revision: revision, sub, create_revision, version, lease, value: Some(value) });
+        let value = Some(Value::Resident(value));
+        self.write(key, Version { mod_revision: revision, sub, create_revision, version, lease, value });
     }
 
     /// Adds a version, or replaces the one that the same revision wrote before, and counts it.
@@ -305,7 +278,8 @@ impl Mvcc {
         self.current += 1;
         self.places.clear();
         let keys = std::mem::take(&mut self.pending);
-        let events = keys.iter().filter_map(|key| self.event(key, self.current, true)).collect();
+        let event = |key| self.event(key, self.current, true).expect("a value that was just written is in memory");
+        let events = keys.iter().filter_map(event).collect();
         self.changes.insert(self.current, keys.into());
         events
     }
@@ -326,17 +300,17 @@ impl Mvcc {
         }
     }
 
-    /// The event of a key at a revision.
-    fn event(&self, key: &Bytes, revision: Revision, with_prev: bool) -> Option<Event> {
+    /// The event of a key at a revision. Its `prev_kv` has no file content: deleting a file must not read all of it.
+    fn event(&self, key: &Bytes, revision: Revision, with_prev: bool) -> Result<Option<Event>, Refusal> {
         let newest = self.last(key).filter(|version| version.mod_revision == revision);
-        let version = newest.or_else(|| self.older.get(&(key.clone(), revision)))?;
+        let Some(version) = newest.or_else(|| self.older.get(&(key.clone(), revision))) else { return Ok(None) };
         let before = if with_prev { self.before(key, revision - 1) } else { None };
         let prev_kv = before.and_then(|version| Pair::of(key, version)).map(Pair::to_kv);
-        let (kind, kv) = match &version.value {
-            Some(value) => (EventKind::Put, Pair { key, version, value }.to_kv()),
+        let (kind, kv) = match Pair::of(key, version) {
+            Some(pair) => (EventKind::Put, pair.with_value(pair.whole_value.load()?)),
             None => (EventKind::Delete, KeyValue { key: key.clone(), mod_revision: revision, ..KeyValue::default() }),
         };
-        Some(Event { kind, kv, prev_kv })
+        Ok(Some(Event { kind, kv, prev_kv }))
     }
 
     /// The events of revisions `from..=through`, at most `limit` revisions' worth (0: all), and no more when `most` changes were
@@ -359,8 +333,13 @@ impl Mvcc {
             // At the compacted revision itself, what was before is gone.
             let with_prev = *revision > self.compacted;
             let before = events.len();
-            let touched = keys.iter().filter(|key| span.contains(key));
-            events.extend(touched.filter_map(|key| self.event(key, *revision, with_prev)));
+            for key in keys.iter().filter(|key| span.contains(key)) {
+                let Some(event) = self.event(key, *revision, with_prev)? else { continue };
+                if is_file_piece(key) {
+                    looked += event.kv.value.len() / CONTENT_BYTES_PER_CHANGE;
+                }
+                events.push(event);
+            }
             revisions += usize::from(events.len() > before);
             looked += keys.len();
             if (limit > 0 && revisions == limit) || looked >= most {
@@ -438,7 +417,9 @@ impl Mvcc {
                 for number in [v.mod_revision, v.create_revision, v.version, v.lease, i64::from(v.value.is_some())] {
                     hash = crc32c::crc32c_append(hash, &number.to_be_bytes());
                 }
-                hash = crc32c::crc32c_append(hash, v.value.as_deref().unwrap_or_default());
+                if let Some(value) = &v.value {
+                    hash = crc32c::crc32c_append(hash, &value.load()?);
+                }
             }
         }
         Ok(hash)
@@ -447,7 +428,7 @@ impl Mvcc {
 
 /// What a version counts for the quota.
 fn weight(key: &Bytes, version: &Version) -> u64 {
-    VERSION_BYTES + (key.len() + version.value.as_ref().map_or(0, Bytes::len)) as u64
+    VERSION_BYTES + (key.len() + version.value.as_ref().map_or(0, Value::len)) as u64
 }
 
 /// What a key's newest version counts, if there is a value.

@@ -4,8 +4,6 @@ use bytes::Bytes;
 
 use crate::{RangeRequest, RangeResponse, Refusal, Revision, SortOrder, SortTarget, budget::Budget, mvcc::Pair};
 
-static NO_VALUE: Bytes = Bytes::new();
-
 /// etcd applies these filters after counting and before the limit.
 fn within(pair: &Pair<'_>, r: &RangeRequest) -> bool {
     let inside = |n: Revision, min: Revision, max: Revision| (min == 0 || n >= min) && (max == 0 || n <= max);
@@ -18,19 +16,25 @@ fn is_in_order(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend
 }
 
-fn sort(pairs: &mut [Pair<'_>], request: &RangeRequest) {
+fn sort(pairs: &mut Vec<Pair<'_>>, request: &RangeRequest) -> Result<(), Refusal> {
     match request.sort_target {
         // They are by key.
         SortTarget::Key => {}
         SortTarget::Version => pairs.sort_by_key(|pair| pair.version.version),
         SortTarget::Create => pairs.sort_by_key(|pair| pair.version.create_revision),
         SortTarget::Mod => pairs.sort_by_key(|pair| pair.version.mod_revision),
-        SortTarget::Value => pairs.sort_by(|a, b| a.value.cmp(b.value)),
+        SortTarget::Value => {
+            let loaded = pairs.iter().map(|pair| Ok((pair.whole_value.load()?, *pair)));
+            let mut loaded = loaded.collect::<Result<Vec<_>, Refusal>>()?;
+            loaded.sort_by(|(a, _), (b, _)| a.cmp(b));
+            *pairs = loaded.into_iter().map(|(_, pair)| pair).collect();
+        }
     }
     // etcd: a target other than the key sorts upwards where no order is given.
     if request.sort_order == SortOrder::Descend {
         pairs.reverse();
     }
+    Ok(())
 }
 
 /// Those of a range's pairs that are asked for; `None` is a key that is only passed. What is looked at and answered goes off the
@@ -55,13 +59,16 @@ pub(crate) fn select<'a>(
             pairs.push(pair);
         }
     }
-    sort(&mut pairs, request);
+    sort(&mut pairs, request)?;
     pairs.truncate(limit);
     let mut kvs = Vec::with_capacity(pairs.len());
     for pair in pairs {
-        let pair = if request.keys_only { Pair { value: &NO_VALUE, ..pair } } else { pair };
-        budget.answer(pair.key, pair.value)?;
-        kvs.push(pair.to_kv());
+        kvs.push(if request.keys_only {
+            budget.answer(pair.key, &Bytes::new())?;
+            pair.with_value(Bytes::new())
+        } else {
+            pair.answer(budget)?
+        });
     }
     Ok(RangeResponse { kvs, more: fitting > limit, count })
 }

@@ -138,4 +138,10 @@ pub enum Refusal {
         /// Which right is missing.
         reason: String,
     },
+    /// DATA_LOSS, ours. It concerns one node only, so a node that gets it from `apply` must stop instead of going on.
+    #[error("this node cannot read file content: {reason}; try another node")]
+    ContentUnreadable {
+        /// The error of the [`crate::ContentStore`].
+        reason: String,
+    },
 }

@@ -1,22 +1,30 @@
-//! The state as bytes: a format version, a postcard body, a checksum.
+//! The state as bytes: a format version, a postcard body, a checksum. It is written and read one key at a time, so that file
+//! content is never in memory all at once.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod input;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{self, Read, Write},
+};
 
 use bytes::Bytes;
+use crc32c::Crc32cWriter;
 use imbl::{OrdMap, OrdSet};
-use serde::{Deserialize, Serialize, Serializer, ser::SerializeMap};
+use serde::{Deserialize, Serialize};
 
+use self::input::Input;
 use crate::{
-    Alarm, ClusterId, LeaseId, Level, Machine, NodeId, Revision,
+    Alarm, ClusterId, ContentStore, LeaseId, Level, Machine, NodeId, Revision, Value,
     audit::Audit,
     auth::{Auth, AuthState},
+    file::is_file_piece,
     mvcc::{Mvcc, Version},
 };
 
 /// The format that this program writes, and the newest that it reads. Members send each other snapshots: a new one is written
 /// from the [`Level`] on at which every member reads it.
 const FORMAT: u8 = 5;
-const CHECKSUM_BYTES: usize = 4;
 
 /// A snapshot that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -32,15 +40,23 @@ pub enum SnapshotError {
     /// Damaged.
     #[error("the snapshot is damaged: {0}")]
     Damaged(String),
+    /// Its source failed.
+    #[error("the snapshot cannot be read: {0}")]
+    Io(#[from] io::Error),
 }
 
-/// What every format has.
+/// What every format begins with. Each key follows, with its versions.
 #[derive(Serialize, Deserialize)]
-struct Body<Keys> {
+struct Head {
     cluster_id: Option<ClusterId>,
     current: Revision,
     compacted: Revision,
-    keys: Keys,
+    key_count: usize,
+}
+
+/// What follows the keys in every format.
+#[derive(Serialize, Deserialize)]
+struct Since1 {
     leases: Vec<(LeaseId, i64)>,
     removed: OrdSet<NodeId>,
 }
@@ -71,85 +87,106 @@ struct Since3 {
     trust: crate::Trust,
 }
 
-/// All versions by key, or none, written as a map without a copy of it.
-struct Keys<'a>(Option<&'a Mvcc>);
-
-impl Serialize for Keys<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(self.0.map_or(0, Mvcc::len)))?;
-        let mut all = self.0.into_iter().flat_map(Mvcc::versions);
-        all.try_for_each(|(key, versions)| map.serialize_entry(key, &versions))?;
-        map.end()
-    }
-}
-
 impl Machine {
-    /// The state as bytes: a format version first, a checksum last.
+    /// Writes the state: a format version first, a checksum last.
+    ///
+    /// # Errors
+    /// Those of `out`, and of reading file content.
+    pub fn write_snapshot(&self, out: &mut dyn Write) -> io::Result<()> {
+        self.encode(self.store.len(), out)
+    }
+
+    /// [`Machine::write_snapshot`] into memory, for a state whose values are all in memory.
+    ///
+    /// # Panics
+    /// If file content in a [`ContentStore`] cannot be read.
     #[must_use]
     pub fn to_snapshot(&self) -> Vec<u8> {
-        self.encode(Keys(Some(&self.store)))
+        let mut bytes = Vec::new();
+        self.write_snapshot(&mut bytes).expect("values in memory can be read, and a vector takes all bytes");
+        bytes
     }
 
     /// The same without any key: what [`Machine::records`] lack.
     #[must_use]
     pub fn rest_to_snapshot(&self) -> Vec<u8> {
-        self.encode(Keys(None))
-    }
-
-    fn encode(&self, keys: Keys<'_>) -> Vec<u8> {
-        let body = Body {
-            cluster_id: self.cluster_id,
-            current: self.store.current(),
-            compacted: self.store.compacted(),
-            keys,
-            leases: self.leases.iter().map(|(id, lease)| (*id, lease.ttl_s)).collect(),
-            removed: self.removed.clone(),
-        };
-        const PLAIN: &str = "the state is plain data, which postcard always encodes";
-        let since2 = Since2 { alarms: self.alarms.clone() };
-        let bytes = postcard::to_extend(&body, vec![FORMAT]).expect(PLAIN);
-        let bytes = postcard::to_extend(&since2, bytes).expect(PLAIN);
-        let since3 = Since3 { trust: (*self.trust).clone() };
-        let bytes = postcard::to_extend(&since3, bytes).expect(PLAIN);
-        let since4 = Since4 { auth: self.auth.state().clone(), audit: self.audit.clone() };
-        let bytes = postcard::to_extend(&since4, bytes).expect(PLAIN);
-        let since5 = Since5 { level: self.level, known: self.known.clone() };
-        let mut bytes = postcard::to_extend(&since5, bytes).expect(PLAIN);
-        bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+        let mut bytes = Vec::new();
+        self.encode(0, &mut bytes).expect("no value is read, and a vector takes all bytes");
         bytes
     }
 
-    /// The state from [`Machine::to_snapshot`]'s bytes.
+    /// Writes the state with its first `key_count` keys.
+    fn encode(&self, key_count: usize, out: &mut dyn Write) -> io::Result<()> {
+        let mut out = Crc32cWriter::new(out);
+        let (current, compacted) = (self.store.current(), self.store.compacted());
+        write_part(&mut out, &(FORMAT, Head { cluster_id: self.cluster_id, current, compacted, key_count }))?;
+        for (key, versions) in self.store.versions().take(key_count) {
+            let load = |version: &Version| Ok(version.with(version.value.as_ref().map(Value::load).transpose()?));
+            write_part(&mut out, &(key, versions.into_iter().map(load).collect::<io::Result<Vec<_>>>()?))?;
+        }
+        let leases = self.leases.iter().map(|(id, lease)| (*id, lease.ttl_s)).collect();
+        write_part(&mut out, &Since1 { leases, removed: self.removed.clone() })?;
+        write_part(&mut out, &Since2 { alarms: self.alarms.clone() })?;
+        write_part(&mut out, &Since3 { trust: (*self.trust).clone() })?;
+        write_part(&mut out, &Since4 { auth: self.auth.state().clone(), audit: self.audit.clone() })?;
+        write_part(&mut out, &Since5 { level: self.level, known: self.known.clone() })?;
+        let checksum = out.crc32c();
+        out.write_all(&checksum.to_be_bytes())
+    }
+
+    /// The state from [`Machine::to_snapshot`]'s bytes, with all values in memory.
     ///
     /// # Errors
     /// See [`SnapshotError`].
-    pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let damaged = |what: &str| SnapshotError::Damaged(what.to_owned());
-        let (rest, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(|| damaged("it is cut off"))?;
-        let format = match rest.first() {
-            Some(&found) if (1..=FORMAT).contains(&found) => found,
-            Some(&found) if found > FORMAT => return Err(SnapshotError::Newer { found, known: FORMAT }),
-            _ => return Err(damaged("it has no format version")),
+    pub fn from_snapshot(mut bytes: &[u8]) -> Result<Self, SnapshotError> {
+        Self::read_snapshot(&mut bytes, None)
+    }
+
+    /// The state from what [`Machine::write_snapshot`] wrote. File content goes into `content_store`, if there is one.
+    ///
+    /// # Errors
+    /// See [`SnapshotError`].
+    pub fn read_snapshot(
+        source: &mut dyn Read,
+        content_store: Option<&dyn ContentStore>,
+    ) -> Result<Self, SnapshotError> {
+        let mut input = Input::new(source);
+        let format = match input.take::<u8>()? {
+            0 => return Err(SnapshotError::Damaged("it has no format version".into())),
+            found if found > FORMAT => return Err(SnapshotError::Newer { found, known: FORMAT }),
+            found => found,
         };
-        if crc32c::crc32c(rest) != u32::from_be_bytes(*checksum) {
-            return Err(damaged("its checksum is wrong"));
+        let head: Head = input.take()?;
+        let mut keys = BTreeMap::new();
+        for _ in 0..head.key_count {
+            let (key, versions): (Bytes, Vec<Version<Bytes>>) = input.take()?;
+            let content_store = content_store.filter(|_| is_file_piece(&key));
+            let keep = |mut version: Version<Bytes>| {
+                let mut value = version.value.take().map(Value::Resident);
+                if let (Some(value), Some(store)) = (&mut value, content_store) {
+                    value.offload(store);
+                }
+                version.with(value)
+            };
+            keys.insert(key, versions.into_iter().map(keep).collect());
         }
-        let unread = |e: postcard::Error| SnapshotError::Damaged(e.to_string());
-        let (body, rest) =
-            postcard::take_from_bytes::<Body<BTreeMap<Bytes, Vec<Version>>>>(&rest[1..]).map_err(unread)?;
-        let (since2, rest) =
-            if format >= 2 { postcard::take_from_bytes(rest).map_err(unread)? } else { (Since2::default(), rest) };
-        let (since3, rest) =
-            if format >= 3 { postcard::take_from_bytes(rest).map_err(unread)? } else { (Since3::default(), rest) };
-        let (since4, rest) =
-            if format >= 4 { postcard::take_from_bytes(rest).map_err(unread)? } else { (Since4::default(), rest) };
-        let since5 = if format >= 5 { postcard::from_bytes(rest).map_err(unread)? } else { Since5::default() };
-        let store = Mvcc::from_parts(body.keys, body.current, body.compacted);
+        let since1: Since1 = input.take()?;
+        let since2: Since2 = if format >= 2 { input.take()? } else { Since2::default() };
+        let since3: Since3 = if format >= 3 { input.take()? } else { Since3::default() };
+        let since4: Since4 = if format >= 4 { input.take()? } else { Since4::default() };
+        let since5: Since5 = if format >= 5 { input.take()? } else { Since5::default() };
+        input.verify_checksum()?;
+        let store = Mvcc::from_parts(keys, head.current, head.compacted);
         let mut machine =
-            Self::from_parts(store, body.cluster_id, body.leases, body.removed, since2.alarms, since3.trust.into());
+            Self::from_parts(store, head.cluster_id, since1.leases, since1.removed, since2.alarms, since3.trust.into());
         machine.auth = Auth::new(since4.auth);
         machine.audit = since4.audit;
         (machine.level, machine.known) = (since5.level, since5.known);
         Ok(machine)
     }
+}
+
+fn write_part(out: &mut impl Write, part: &impl Serialize) -> io::Result<()> {
+    // Not `postcard::to_io`, which drops the writer's error.
+    out.write_all(&postcard::to_stdvec(part).map_err(io::Error::other)?)
 }

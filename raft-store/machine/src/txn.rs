@@ -135,15 +135,15 @@ pub(crate) fn holds(store: &Mvcc, compare: &Compare, rules: Rules, budget: &mut 
     for pair in spans.flat_map(|span| store.newest(span)) {
         budget.look()?;
         any = true;
-        if !holds_for(Some(pair), compare) {
+        if !holds_for(Some(pair), compare)? {
             return Ok(false);
         }
     }
-    Ok(any || holds_for(None, compare))
+    Ok(any || holds_for(None, compare)?)
 }
 
 /// A key that does not exist compares as zeros, but never by value (etcd's `applyCompare`).
-fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> bool {
+fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> Result<bool, Refusal> {
     let version = pair.map(|pair| pair.version);
     let order = match &compare.target {
         CompareTarget::Version(n) => version.map_or(0, |v| v.version).cmp(n),
@@ -151,14 +151,15 @@ fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> bool {
         CompareTarget::Mod(n) => version.map_or(0, |v| v.mod_revision).cmp(n),
         CompareTarget::Lease(n) => version.map_or(0, |v| v.lease).cmp(n),
         CompareTarget::Value(value) => match pair {
-            Some(pair) => pair.value.cmp(value),
-            None => return false,
+            // One byte more than the other side decides the order, so a large value is not read whole.
+            Some(pair) => pair.whole_value.read(0..value.len().saturating_add(1))?.cmp(value),
+            None => return Ok(false),
         },
     };
-    match compare.result {
+    Ok(match compare.result {
         CompareResult::Equal => order.is_eq(),
         CompareResult::Greater => order.is_gt(),
         CompareResult::Less => order.is_lt(),
         CompareResult::NotEqual => order.is_ne(),
-    }
+    })
 }

@@ -5,6 +5,7 @@ mod auth;
 mod cluster;
 mod disk;
 mod elections;
+mod file_content;
 mod formats;
 mod full;
 mod lost;

@@ -5,10 +5,11 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
+use autoradio_machine::{Level, put_file_piece};
 use faulty_disk::{Cut, Disk, History, Mounted};
 use tokio::task::JoinSet;
 
-use crate::{Cluster, PATIENCE};
+use crate::{Cluster, PATIENCE, file_content};
 
 /// A figure; what is used of it is what takes memory.
 const DISK_BYTES: u64 = 1 << 30;
@@ -36,9 +37,19 @@ pub(crate) fn value(number: u64) -> String {
 /// A node's life, with three restarts.
 async fn live(disk: &Disk, dir: &Path, writes: u64) {
     let mut cluster = Cluster::below(dir, SNAPSHOT_EVERY);
+    cluster.adjust = |options| options.erase_after = Duration::ZERO;
     cluster.start(1).await.unwrap();
     cluster.node(1).bootstrap([(1, "http://host1:2380".to_owned())].into()).await.unwrap();
+    file_content::init(&cluster, Level::THIRD).await;
     for number in 1..=writes {
+        if number % 5 == 0 {
+            // File content takes another way into the log, and overwriting it starts an erasure.
+            file_content::propose(&cluster, put_file_piece(1, 0, vec![7; 50_000].into())).await;
+        }
+        if number == 100 {
+            // Lets one erasure finish before the next restart.
+            tokio::time::sleep(Duration::from_secs(3)).await;
+        }
         cluster.put("n", &value(number)).await;
         disk.mark(number);
         if number % 40 == 0 {

@@ -5,10 +5,12 @@ mod feed;
 mod playlist;
 mod reconciler;
 mod render;
+mod rendition_formats;
 mod renditions;
 mod stand_in;
 mod vacancy;
 
+pub use self::rendition_formats::RenditionFormats;
 use crate::origin::Claims;
 
 /// Sees to the mounts that have a fallback, until the node stops.

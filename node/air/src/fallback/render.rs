@@ -1,12 +1,14 @@
 //! Transcodes a file into a mount's format, and stores what comes of it.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
-use autoradio_machine::{FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, MountName, Rendition, StoredFile, put_file_piece};
+use autoradio_machine::{
+    FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_piece,
+};
 use autoradio_media::{Encoding, Format};
-use bytes::Bytes;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    fs::File,
+    io::{AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt},
     time::timeout,
 };
 
@@ -28,10 +30,9 @@ pub(super) struct Wanted {
     pub(super) bitrate_bits_per_s: u64,
 }
 
-/// Whether who hears `format` can go on with a file.
-pub(super) fn fits(format: Option<&Format>, content_type: &str, pieces: &[Bytes]) -> bool {
-    let own = pieces.first().and_then(|start| Format::of_file(content_type, start));
-    own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(&own)))
+/// Whether a player that decodes `format` can continue with a file, whose format is `own`.
+pub(super) fn fits(format: Option<&Format>, own: Option<&Format>) -> bool {
+    own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(own)))
 }
 
 /// Makes and stores it.
@@ -42,22 +43,30 @@ pub(super) async fn render(ctx: &Context, wanted: &Wanted) -> Result<(), String>
     let original = ctx.raft.read(|machine| machine.file_pieces(wanted.file));
     let original = original.ok_or("pieces of it were deleted from the store; put it again")?;
     let encoding = choose(wanted, &original).await?;
-    let pieces = encode(&original, &encoding.options).await?;
-    let bytes = pieces.iter().map(Bytes::len).sum();
+    // The result waits on disk until it is known to be complete and to fit.
+    let dir = ctx.config.data_dir.clone();
+    let spool = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
+    let mut spool = File::from_std(spool.map_err(io::Error::other).and_then(|made| made).map_err(spool_failed)?);
+    let bytes = encode(&original, &encoding.options, &mut spool).await?;
     ctx.raft.read(|machine| machine.check_room_for_files(bytes))?;
     let content = getrandom::u64().map_err(|error| error.to_string())?;
+    let store =
+        async |command| ctx.raft.propose(command).await.map_err(|error| format!("it cannot be stored: {error}"));
+    spool.rewind().await.map_err(spool_failed)?;
+    for offset in (0..bytes).step_by(FILE_PIECE_BYTES) {
+        let mut piece = vec![0; FILE_PIECE_BYTES.min(bytes - offset)];
+        spool.read_exact(&mut piece).await.map_err(spool_failed)?;
+        store(put_file_piece(content, offset, piece.into())).await?;
+    }
     let file = StoredFile { content, bytes };
     let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
-    let puts = pieces.into_iter().enumerate().map(|(n, piece)| put_file_piece(content, n * FILE_PIECE_BYTES, piece));
-    for command in puts.chain([wanted.name.put_rendition(&wanted.mount, &rendition)]) {
-        ctx.raft.propose(command).await.map_err(|error| format!("it cannot be stored: {error}"))?;
-    }
+    store(wanted.name.put_rendition(&wanted.mount, &rendition)).await?;
     tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "the file is ready to be its fallback");
     Ok(())
 }
 
 /// The first encoding whose first seconds can follow the mount's stream.
-async fn choose(wanted: &Wanted, original: &[Bytes]) -> Result<Encoding, String> {
+async fn choose(wanted: &Wanted, original: &[Value]) -> Result<Encoding, String> {
     let format = wanted.format.as_ref();
     let candidates = match format {
         Some(format) => Encoding::candidates(format, wanted.bitrate_bits_per_s),
@@ -65,8 +74,11 @@ async fn choose(wanted: &Wanted, original: &[Bytes]) -> Result<Encoding, String>
     };
     let (mut failure, mut was_read) = (None, false);
     for encoding in candidates {
-        match encode(original, &format!("-t 2 {}", encoding.options)).await {
-            Ok(sample) if fits(format, encoding.content_type, &sample) => return Ok(encoding),
+        let mut sample = Vec::new();
+        match encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await {
+            Ok(_) if fits(format, Format::of_file(encoding.content_type, &sample.into()).as_ref()) => {
+                return Ok(encoding);
+            }
             Ok(_) => was_read = true,
             Err(why) => failure = Some(why),
         }
@@ -77,32 +89,33 @@ async fn choose(wanted: &Wanted, original: &[Bytes]) -> Result<Encoding, String>
     }))
 }
 
-/// What ffmpeg makes of a file, in pieces as the store takes them.
-async fn encode(original: &[Bytes], options: &str) -> Result<Vec<Bytes>, String> {
-    let (ffmpeg, mut input, mut output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
+fn spool_failed(error: io::Error) -> String {
+    format!("the transcoded file cannot be buffered in the data folder: {error}")
+}
+
+/// Writes what ffmpeg makes of a file to `result`, and returns its length.
+async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
+    let (ffmpeg, mut input, output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
     ffmpeg.in_the_background();
     let write = async move {
         for piece in original {
+            let piece = piece.load().map_err(|error| format!("it cannot be read: {error}"))?;
             // It has read enough, or has failed: its end tells.
-            if input.write_all(piece).await.is_err() {
+            if input.write_all(&piece).await.is_err() {
                 break;
             }
         }
         Ok(())
     };
     let read = async {
-        let mut pieces = Vec::new();
-        while pieces.len() <= FILE_BYTES_MAX / FILE_PIECE_BYTES {
-            let mut piece = Vec::with_capacity(FILE_PIECE_BYTES);
-            match (&mut output).take(FILE_PIECE_BYTES as u64).read_to_end(&mut piece).await {
-                Ok(0) => return Ok(pieces),
-                Ok(_) => pieces.push(Bytes::from(piece)),
-                Err(error) => return Err(format!("ffmpeg cannot be read: {error}")),
-            }
-        }
-        Err(format!("in the mount's format it has more than {} MiB; give a shorter one", FILE_BYTES_MAX >> 20))
+        let copied =
+            tokio::io::copy(&mut output.take(FILE_BYTES_MAX as u64 + 1), result).await.map_err(spool_failed)?;
+        let bytes = usize::try_from(copied).ok().filter(|bytes| *bytes <= FILE_BYTES_MAX);
+        bytes.ok_or_else(|| {
+            format!("in the mount's format it has more than {} MiB; give a shorter one", FILE_BYTES_MAX >> 20)
+        })
     };
     let done = timeout(RUN_LIMIT, async { tokio::try_join!(write, read) }).await;
-    let ((), pieces) = done.map_err(|_| format!("ffmpeg took more than {RUN_LIMIT:?}"))??;
-    ffmpeg.ended().await.map(|()| pieces)
+    let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_LIMIT:?}"))??;
+    ffmpeg.ended().await.map(|()| bytes)
 }

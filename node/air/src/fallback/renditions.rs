@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Command, FileName, Machine, MountName, Rendition};
+use autoradio_machine::{Command, FileName, Machine, MountName, Rendition, Value};
 use autoradio_media::Format;
 use autoradio_policy::fallback;
 use autoradio_process::backoff::Backoff;
-use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::render::{Wanted, fits, render};
@@ -82,16 +81,16 @@ fn missing(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> 
     (!is_there).then(|| Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
 }
 
-/// A file's rendition with its bytes, if who hears `format` can go on with it.
+/// A file's rendition with its pieces, if who hears `format` can go on with it.
 pub(super) fn ready(
     ctx: &Context,
     mount: &MountName,
     name: &FileName,
     format: Option<&Format>,
-) -> Option<(Rendition, Vec<Bytes>)> {
+) -> Option<(Rendition, Vec<Value>)> {
     let made = ctx.raft.read(|machine| machine.rendition(name, mount))?;
     let pieces = ctx.raft.read(|machine| machine.file_pieces(made.file))?;
-    fits(format, &made.content_type, &pieces).then_some((made, pieces))
+    fits(format, ctx.rendition_formats.of(&made, &pieces).as_ref()).then_some((made, pieces))
 }
 
 /// On the leader, deletes what was unused twice in a row; for ever.
@@ -99,6 +98,7 @@ pub(super) async fn sweep(ctx: &Context) {
     let mut before = Vec::new();
     loop {
         sleep(SWEEP_EVERY).await;
+        ctx.raft.read(|machine| ctx.rendition_formats.prune(machine));
         let unused = if ctx.raft.leads() { ctx.raft.read(Machine::unused_files) } else { Vec::new() };
         for (delete, _) in unused.iter().filter(|unused| before.contains(*unused)) {
             if let Err(error) = ctx.raft.propose(Command::Delete(delete.clone())).await {

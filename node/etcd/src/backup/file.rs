@@ -1,11 +1,13 @@
 //! The file, a piece at a time.
 
+use std::io;
+
 use autoradio_bolt::Writer;
 use autoradio_machine::{LogIndex, Machine};
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
-use super::records;
+use super::records::{self, ReadFailure};
 
 /// A piece, as large as etcd's.
 const PIECE_BYTES: usize = 32 << 10;
@@ -29,20 +31,23 @@ pub struct Piece {
 }
 
 /// The pieces of a file: made when they are asked for, so that one of any size takes little memory besides the values, which
-/// are the store's own.
+/// are the store's own. If file content cannot be read, the last item is that error.
 pub struct Backup {
     pages: Writer,
     rest: BytesMut,
     remaining_bytes: u64,
+    /// `None` after the last item.
     digest: Option<Sha256>,
+    failure: ReadFailure,
 }
 
 impl Backup {
     /// The file of a state. Takes a moment for each version of each key; values are looked at later.
     #[must_use]
     pub fn new(machine: &Machine, position: Position) -> Self {
-        let pages = Writer::new(records::buckets(machine, position));
-        Self { remaining_bytes: pages.bytes(), pages, rest: BytesMut::new(), digest: Some(Sha256::new()) }
+        let failure = ReadFailure::default();
+        let pages = Writer::new(records::buckets(machine, position, failure.clone()));
+        Self { remaining_bytes: pages.bytes(), pages, rest: BytesMut::new(), digest: Some(Sha256::new()), failure }
     }
 
     /// The bytes that are to come, but for the checksum.
@@ -53,23 +58,76 @@ impl Backup {
 }
 
 impl Iterator for Backup {
-    type Item = Piece;
+    type Item = io::Result<Piece>;
 
-    fn next(&mut self) -> Option<Piece> {
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut digest = self.digest.take()?;
         while self.rest.len() < PIECE_BYTES
             && let Some(page) = self.pages.next()
         {
             self.rest.extend_from_slice(&page);
         }
+        if let Some(reason) = self.failure.get() {
+            return Some(Err(io::Error::other(format!("file content cannot be read for the backup: {reason}"))));
+        }
         if self.rest.is_empty() {
-            let digest = self.digest.take()?.finalize();
-            return Some(Piece { data: Bytes::copy_from_slice(&digest), remaining_bytes: 0 });
+            return Some(Ok(Piece { data: Bytes::copy_from_slice(&digest.finalize()), remaining_bytes: 0 }));
         }
         let data = self.rest.split_to(PIECE_BYTES.min(self.rest.len())).freeze();
         self.remaining_bytes -= data.len() as u64;
-        if let Some(digest) = &mut self.digest {
-            digest.update(&data);
+        digest.update(&data);
+        self.digest = Some(digest);
+        Some(Ok(Piece { data, remaining_bytes: self.remaining_bytes }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{ops::Range, sync::Arc};
+
+    use autoradio_machine::{ContentStore, StoredContent, put_file_piece};
+
+    use super::*;
+
+    /// Content outside memory; unreadable if it begins with a zero.
+    #[derive(Debug, Default)]
+    struct Outside(Bytes);
+
+    impl ContentStore for Outside {
+        fn store(&self, content: &[u8]) -> Option<Arc<dyn StoredContent>> {
+            Some(Arc::new(Self(Bytes::copy_from_slice(content))))
         }
-        Some(Piece { data, remaining_bytes: self.remaining_bytes })
+    }
+
+    impl StoredContent for Outside {
+        fn length(&self) -> usize {
+            self.0.len()
+        }
+
+        fn read(&self, range: Range<usize>) -> io::Result<Bytes> {
+            if self.0[0] == 0 { Err(io::Error::other("bad sector")) } else { Ok(self.0.slice(range)) }
+        }
+    }
+
+    fn with_pieces(fill: u8) -> Machine {
+        let mut machine = Machine::default();
+        for length in [1, 127, 128, 256 << 10] {
+            let applied = machine.apply(1, &put_file_piece(1, length, vec![fill; length].into()));
+            machine.offload_content(&applied.events, &Outside::default());
+        }
+        machine
+    }
+
+    #[test]
+    fn backup_holds_content_that_is_outside_memory() {
+        let machine = with_pieces(7);
+        let file: Vec<u8> = Backup::new(&machine, Position::default()).flat_map(|piece| piece.unwrap().data).collect();
+        assert_eq!(crate::backup::read(&file).unwrap().records(), machine.records());
+    }
+
+    #[test]
+    fn backup_ends_with_an_error_if_content_is_unreadable() {
+        let last = Backup::new(&with_pieces(0), Position::default()).last().unwrap();
+        assert!(last.unwrap_err().to_string().contains("bad sector"));
     }
 }

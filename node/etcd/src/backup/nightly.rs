@@ -75,7 +75,7 @@ fn look(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>>
     // As much as has to be there again after changes were refused for want of room.
     let free = space.available_bytes.saturating_sub(space.needed_bytes.saturating_add(space.needed_bytes / 4));
     make_room(dir, &names, backup.bytes(), free)?;
-    write(dir, now, backup.map(|piece| piece.data), keep).map(Some)
+    write(dir, now, backup.map(|piece| Ok(piece?.data)), keep).map(Some)
 }
 
 /// Removes the oldest files where there is no room for one more beside what changes need: backups must not be what stops them.
@@ -129,7 +129,7 @@ fn is_due(names: &[String], now: DateTime) -> bool {
 }
 
 /// Writes the file, whole or not at all, readable by nobody else, and removes what is too old; its bytes.
-fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = Bytes>, keep: usize) -> io::Result<usize> {
+fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
     std::fs::create_dir_all(dir)?;
     // What a power failure left of another: nobody else writes here.
     for entry in std::fs::read_dir(dir)? {
@@ -142,6 +142,7 @@ fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = Bytes>, keep: u
     let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(dir)?;
     let (mut bytes, mut synced) = (0, 0);
     for piece in pieces {
+        let piece = piece?;
         file.write_all(&piece)?;
         bytes += piece.len();
         if bytes - synced >= SYNCED_BYTES {
@@ -169,8 +170,8 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn state() -> impl Iterator<Item = Bytes> {
-        [Bytes::from_static(b"sta"), Bytes::from_static(b"te")].into_iter()
+    fn state() -> impl Iterator<Item = io::Result<Bytes>> {
+        [Bytes::from_static(b"sta"), Bytes::from_static(b"te")].into_iter().map(Ok)
     }
 
     #[test]

@@ -1,7 +1,11 @@
 //! The state as etcd keeps it: its buckets and records (etcd's `server/storage/schema` and `mvcc`).
 
+use std::sync::{Arc, OnceLock};
+
 use autoradio_bolt::{Pairs, Sorted};
-use autoradio_machine::{Alarm, AlarmKind, EventKind, Machine, Member, Permission, PermissionKind, Record, User};
+use autoradio_machine::{
+    Alarm, AlarmKind, EventKind, Machine, Member, Permission, PermissionKind, Record, StoredRecord, User, Value,
+};
 use autoradio_proto::etcd::{
     authpb::{self, UserAddOptions, permission::Type},
     etcdserverpb::{AlarmMember, AlarmType},
@@ -34,45 +38,59 @@ pub(super) fn revision(main: i64, sub: u32) -> Vec<u8> {
     [&main.to_be_bytes()[..], &[SEPARATOR], &u64::from(sub).to_be_bytes()].concat()
 }
 
-/// Versions of keys, by revision.
-struct Keys(Vec<(Vec<u8>, mvccpb::KeyValue)>);
+/// Why a value could not be read while its page was made. That page is wrong, and must not be used.
+pub(super) type ReadFailure = Arc<OnceLock<String>>;
+
+/// Versions of keys, by revision. Each value is read when its page is made, because file content is on disk.
+struct Keys {
+    versions: Vec<(Vec<u8>, mvccpb::KeyValue, Value)>,
+    failure: ReadFailure,
+}
 
 impl Keys {
-    fn new(records: Vec<Record>) -> Self {
-        let one = |Record { kind, sub, kv }| {
+    fn new(records: Vec<StoredRecord>, failure: ReadFailure) -> Self {
+        let one = |StoredRecord { record: Record { kind, sub, kv }, value: stored }| {
             let mut place = revision(kv.mod_revision, sub);
             if kind == EventKind::Delete {
                 place.push(TOMBSTONE);
-                return (place, mvccpb::KeyValue { key: kv.key, ..mvccpb::KeyValue::default() });
+                return (place, mvccpb::KeyValue { key: kv.key, ..mvccpb::KeyValue::default() }, stored);
             }
             let autoradio_machine::KeyValue { key, value, create_revision, mod_revision, version, lease } = kv;
-            (place, mvccpb::KeyValue { key, create_revision, mod_revision, version, value, lease })
+            (place, mvccpb::KeyValue { key, create_revision, mod_revision, version, value, lease }, stored)
         };
-        Self(records.into_iter().map(one).collect())
+        Self { versions: records.into_iter().map(one).collect(), failure }
     }
 }
 
 impl Sorted for Keys {
     fn count(&self) -> usize {
-        self.0.len()
+        self.versions.len()
     }
 
     fn lengths(&self, index: usize) -> (usize, usize) {
-        let (place, kv) = &self.0[index];
-        (place.len(), kv.encoded_len())
+        let (place, kv, value) = &self.versions[index];
+        // A tag of one byte, the length and the bytes; protobuf leaves an empty field out.
+        let field = if value.is_empty() { 0 } else { 1 + prost::length_delimiter_len(value.len()) + value.len() };
+        (place.len(), kv.encoded_len() + field)
     }
 
     fn put_key(&self, index: usize, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.0[index].0);
+        out.extend_from_slice(&self.versions[index].0);
     }
 
     fn put_value(&self, index: usize, out: &mut Vec<u8>) {
-        self.0[index].1.encode(out).expect("a vector has room for all");
+        let (_, kv, value) = &self.versions[index];
+        match value.load() {
+            Ok(value) => mvccpb::KeyValue { value, ..kv.clone() }.encode(out).expect("a vector has room for all"),
+            Err(error) => {
+                self.failure.get_or_init(|| error.to_string());
+            }
+        }
     }
 }
 
 /// All buckets that etcd 3.4 to 3.6 has, and our own.
-pub(super) fn buckets(machine: &Machine, position: Position) -> Vec<(&'static str, Pairs)> {
+pub(super) fn buckets(machine: &Machine, position: Position, failure: ReadFailure) -> Vec<(&'static str, Pairs)> {
     let catalog = machine.catalog();
     let members: Vec<&Member> = catalog.members.values().map(AsRef::as_ref).collect();
     let own = vec![(OWN_KEY.into(), machine.rest_to_snapshot())];
@@ -81,7 +99,7 @@ pub(super) fn buckets(machine: &Machine, position: Position) -> Vec<(&'static st
         (name, Box::new(pairs) as Pairs)
     };
     vec![
-        ("key", Box::new(Keys::new(machine.records()))),
+        ("key", Box::new(Keys::new(machine.records(), failure))),
         small("meta", meta(machine, position, &members)),
         small("lease", machine.leases().iter().map(|lease| lease_pair(lease.id, lease.ttl_s)).collect()),
         small("alarm", machine.alarms().iter().map(alarm_pair).collect()),

@@ -34,7 +34,8 @@ pub async fn stream<T: Send + 'static>(
     let stop = context.stop.clone();
     context.tasks.spawn(async move {
         for piece in backup.by_ref() {
-            let sent = stop.run_until_cancelled(timeout(PIECE_LIMIT, sender.send(Ok(to(piece))))).await;
+            let piece = piece.map(&to).map_err(|error| Status::data_loss(error.to_string()));
+            let sent = stop.run_until_cancelled(timeout(PIECE_LIMIT, sender.send(piece))).await;
             if !matches!(sent, Some(Ok(Ok(())))) {
                 break;
             }

@@ -1,4 +1,4 @@
-//! What the store does differently for the pieces of files: it erases their values from the history.
+//! What the store does differently for the pieces of files: it erases their old values, and moves the others out of memory.
 //!
 //! An erased version keeps its place and its numbers, with an empty value. Watchers therefore still get every event, and
 //! the snapshot format does not change.
@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::Mvcc;
 use crate::{
-    Revision,
+    ContentStore, Revision,
     file::{PIECES, is_file_piece},
 };
 
@@ -25,6 +25,19 @@ impl Mvcc {
         let from = (Bytes::from_static(PIECES.as_bytes()), Revision::MIN);
         let old = self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| is_file_piece(key));
         self.erase(old.cloned().collect());
+    }
+
+    /// Moves the newest value of a key out of memory.
+    pub(crate) fn offload(&mut self, key: &[u8], store: &dyn ContentStore) {
+        if let Some(value) = self.live.get_mut(key).and_then(|version| version.value.as_mut()) {
+            value.offload(store);
+        }
+    }
+
+    /// Whether any piece exists, or was deleted since the last compaction.
+    pub(crate) fn has_pieces(&self) -> bool {
+        let first = Bytes::from_static(PIECES.as_bytes());
+        [&self.live, &self.gone].iter().any(|keys| keys.get_next(&first).is_some_and(|(key, _)| is_file_piece(key)))
     }
 
     fn erase(&mut self, versions: Vec<(Bytes, Revision)>) {

@@ -1,10 +1,21 @@
-//! File content in the key history.
+//! File content in the key history, and outside memory.
 
-use autoradio_machine::{
-    Command, DeleteRequest, EventKind, Level, Machine, Op, PutRequest, RangeRequest, Refusal, Response,
+use std::{
+    io,
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
-use crate::{Run, cluster, delete, get, put, txn};
+use autoradio_machine::{
+    Command, CompareResult, CompareTarget, ContentStore, DeleteRequest, EventKind, FileName, Level, Machine, MountName,
+    Op, PutRequest, RangeRequest, Refusal, Rendition, Response, SortTarget, StoredContent, StoredFile, put_file_piece,
+};
+use bytes::Bytes;
+
+use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
 
 const PIECE: &str = "autoradio-files/pieces/0000000000000001/0000000000";
 const MARK: &str = "old sound ";
@@ -106,4 +117,118 @@ fn other_keys_keep_their_history() {
         let events = run.machine.history(key.as_bytes(), b"", 1, 0).unwrap();
         assert_eq!(events.iter().filter(|event| event.kv.value == MARK).count(), 3, "{key}");
     }
+}
+
+#[test]
+fn leftovers_of_a_file_are_its_pieces_and_renditions_but_no_other_upload() {
+    let mut run = cluster();
+    let (name, twin): (FileName, FileName) = ("a.mp3".parse().unwrap(), "b.mp3".parse().unwrap());
+    let [file, made, uploading] = [1, 2, 3].map(|content| StoredFile { content, bytes: 2 });
+    for StoredFile { content, .. } in [file, made, uploading] {
+        run.ok(put_file_piece(content, 0, "ab".into()));
+    }
+    let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into() };
+    run.ok(name.put_rendition(&MountName::parse("/live").unwrap(), &rendition));
+    run.ok(name.put(file));
+    run.ok(twin.put(file));
+    for (name, left) in [(name, [true, false, true]), (twin, [false, false, true])] {
+        run.ok(Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }));
+        for leftover in run.machine.leftovers_of(&name, file) {
+            run.ok(Command::Delete(leftover));
+        }
+        assert_eq!([file, made, uploading].map(|file| run.machine.file_pieces(file).is_some()), left, "{name}");
+    }
+    assert_eq!(run.machine.unused_files().len(), 1, "only the upload is left to the sweep");
+}
+
+/// A content store whose reads fail on demand. Each stored piece holds one reference to the flag.
+#[derive(Default)]
+struct Store(Arc<AtomicBool>);
+
+#[derive(Debug)]
+struct Stored(Bytes, Arc<AtomicBool>);
+
+impl Store {
+    fn pieces(&self) -> usize {
+        Arc::strong_count(&self.0) - 1
+    }
+}
+
+impl ContentStore for Store {
+    fn store(&self, content: &[u8]) -> Option<Arc<dyn StoredContent>> {
+        Some(Arc::new(Stored(Bytes::copy_from_slice(content), self.0.clone())))
+    }
+}
+
+impl StoredContent for Stored {
+    fn length(&self) -> usize {
+        self.0.len()
+    }
+
+    fn read(&self, range: Range<usize>) -> io::Result<Bytes> {
+        if self.1.load(Ordering::Relaxed) { Err(io::Error::other("bad sector")) } else { Ok(self.0.slice(range)) }
+    }
+}
+
+#[test]
+fn results_do_not_depend_on_where_content_is_kept() {
+    let by_value = |result, value: &str| compare(PIECE, result, CompareTarget::Value(bytes(value)));
+    let sorted = RangeRequest { sort_target: SortTarget::Value, ..get("\0", "\0") };
+    let commands = [
+        Command::Put(put(PIECE, "bb")),
+        Command::Put(put(&format!("{PIECE}1"), "a")),
+        Command::Put(put("plain", "ab")),
+        txn(vec![by_value(CompareResult::Equal, "bb")], vec![Op::Range(sorted)], vec![]),
+        txn(vec![by_value(CompareResult::Equal, "b")], vec![], vec![Op::Range(get(PIECE, ""))]),
+        txn(vec![by_value(CompareResult::Less, "bbb")], vec![Op::Range(get(PIECE, ""))], vec![]),
+        Command::Put(PutRequest { ignore_value: true, prev_kv: true, ..put(PIECE, "") }),
+        Command::Delete(delete(PIECE, "")),
+    ];
+    for (level, stored_pieces) in [(Level::SECOND, 3), (Level::THIRD, 1)] {
+        let (mut resident, mut offloaded, store) = (cluster(), cluster(), Store::default());
+        raise(&mut resident, level);
+        raise(&mut offloaded, level);
+        let mut ranges = Vec::new();
+        for command in &commands {
+            let applied = offloaded.apply(command.clone());
+            offloaded.machine.offload_content(&applied.events, &store);
+            assert_eq!(applied, resident.apply(command.clone()), "{command:?}");
+            if let Ok(Response::Txn { responses, .. }) = applied.result
+                && let [Response::Range(found)] = &responses[..]
+            {
+                ranges.push(found.kvs.iter().map(|kv| kv.value.clone()).collect::<Vec<_>>());
+            }
+        }
+        assert_eq!(ranges, [vec!["a", "ab", "bb"], vec!["bb"], vec!["bb"]]);
+        let seen = |machine: &Machine| (machine.to_snapshot(), machine.hash(0), machine.history(b"\0", b"\0", 1, 0));
+        assert_eq!(seen(&offloaded.machine), seen(&resident.machine));
+        assert_eq!(store.pieces(), stored_pieces);
+    }
+}
+
+#[test]
+fn unreadable_content_is_an_error_and_never_an_empty_value() {
+    let (mut run, store) = (with_piece(Level::THIRD), Store::default());
+    run.machine = Machine::read_snapshot(&mut &run.machine.to_snapshot()[..], Some(&store)).unwrap();
+    assert_eq!(store.pieces(), 1);
+    store.0.store(true, Ordering::Relaxed);
+    let unreadable = Err(Refusal::ContentUnreadable { reason: "bad sector".into() });
+    assert_eq!(run.machine.range(&get(PIECE, "")).map(drop), unreadable);
+    assert_eq!(run.machine.hash(0).map(drop), unreadable);
+    assert_eq!(run.machine.history(PIECE.as_bytes(), b"", 1, 0).map(drop), unreadable);
+    assert_eq!(run.apply(Command::Delete(delete(PIECE, ""))).result.map(drop), unreadable);
+    assert!(run.machine.write_snapshot(&mut io::sink()).is_err());
+    assert_eq!(run.keys(&RangeRequest { keys_only: true, ..get(PIECE, "") }), [PIECE]);
+    run.ok(Command::LeaseRevoke { id: 5 });
+    assert_eq!(store.pieces(), 0, "deleting a piece does not read it");
+}
+
+#[test]
+fn window_of_history_reads_a_bounded_amount_of_content() {
+    let mut run = cluster();
+    for number in 0..20 {
+        run.ok(put_file_piece(1, number, vec![0; 256 << 10].into()));
+    }
+    let (events, through) = run.machine.history_window(b"\0", b"\0", 1, run.machine.revision()).unwrap();
+    assert_eq!((events.len(), through), (4, events[3].kv.mod_revision));
 }

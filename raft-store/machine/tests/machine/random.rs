@@ -200,7 +200,8 @@ proptest! {
                     if model.current() > 1 {
                         prop_assert_eq!(&again, &run.machine);
                     }
-                    let (rest, records) = (again.rest_to_snapshot(), again.records());
+                    let rest = again.rest_to_snapshot();
+ let records = again.records().into_iter().map(|record| record.load().unwrap()).collect();
                     prop_assert_eq!(&Machine::from_records(&rest, records).unwrap(), &again);
                     run.machine = again;
                 }

@@ -7,7 +7,7 @@ use super::*;
 use crate::backup::{Backup, Position};
 
 fn file(machine: &Machine) -> Vec<u8> {
-    Backup::new(machine, Position { index: 9, term: 2 }).flat_map(|piece| piece.data).collect()
+    Backup::new(machine, Position { index: 9, term: 2 }).flat_map(|piece| piece.unwrap().data).collect()
 }
 
 /// Some of everything.
@@ -46,7 +46,7 @@ fn machine() -> Machine {
 #[test]
 fn ours_comes_back_whole_in_bounded_pieces_that_count_down() {
     let machine = machine();
-    let pieces: Vec<_> = Backup::new(&machine, Position::default()).collect();
+    let pieces: Vec<_> = Backup::new(&machine, Position::default()).map(Result::unwrap).collect();
     assert!(pieces.iter().all(|piece| piece.data.len() <= 32 << 10));
     let [.., last, digest] = &pieces[..] else { panic!("a file has two pieces at least") };
     assert_eq!((last.remaining_bytes, digest.remaining_bytes, digest.data.len()), (0, 0, DIGEST_BYTES));

@@ -1,0 +1,64 @@
+//! Decodes postcard values from a stream, and checks the checksum at its end.
+//!
+//! `postcard::from_io` needs a scratch buffer for the largest value in advance, and that size is not known here.
+
+use std::io::Read;
+
+use serde::de::DeserializeOwned;
+
+use super::SnapshotError;
+
+/// The least that is read at once.
+const READ_BYTES: usize = 64 << 10;
+const CHECKSUM_BYTES: usize = 4;
+
+pub(super) struct Input<'a> {
+    source: &'a mut dyn Read,
+    buffer: Vec<u8>,
+    /// How much of the buffer is decoded.
+    position: usize,
+    /// Of all that is decoded.
+    checksum: u32,
+}
+
+impl<'a> Input<'a> {
+    pub(super) fn new(source: &'a mut dyn Read) -> Self {
+        Self { source, buffer: Vec::new(), position: 0, checksum: 0 }
+    }
+
+    /// Decodes the next value.
+    pub(super) fn take<T: DeserializeOwned>(&mut self) -> Result<T, SnapshotError> {
+        loop {
+            let unread = &self.buffer[self.position..];
+            match postcard::take_from_bytes(unread) {
+                Ok((value, rest)) => {
+                    let used = unread.len() - rest.len();
+                    self.checksum = crc32c::crc32c_append(self.checksum, &unread[..used]);
+                    self.position += used;
+                    return Ok(value);
+                }
+                Err(postcard::Error::DeserializeUnexpectedEnd) => self.read_more()?,
+                Err(error) => return Err(SnapshotError::Damaged(error.to_string())),
+            }
+        }
+    }
+
+    /// Doubles what is buffered, so that decoding a large value again and again takes linear time.
+    fn read_more(&mut self) -> Result<(), SnapshotError> {
+        self.buffer.drain(..std::mem::take(&mut self.position));
+        let wanted = self.buffer.len().max(READ_BYTES);
+        if self.source.take(wanted as u64).read_to_end(&mut self.buffer)? == 0 {
+            return Err(SnapshotError::Damaged("it is cut off".into()));
+        }
+        Ok(())
+    }
+
+    /// Checks that the right checksum follows, and nothing else.
+    pub(super) fn verify_checksum(mut self) -> Result<(), SnapshotError> {
+        self.source.take(CHECKSUM_BYTES as u64 + 1).read_to_end(&mut self.buffer)?;
+        if self.buffer[self.position..] != self.checksum.to_be_bytes() {
+            return Err(SnapshotError::Damaged("its checksum is wrong".into()));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,66 @@
+//! Log entries with file content, each in a file of its own beside sled, which holds an empty value for it.
+//!
+//! sled keeps large values in memory far beyond its cache's size, and their bytes on disk long after they were removed.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use crate::{files, threads::Mutex};
+
+const UNPOISONED: &str = "nothing panics while it holds the removed keys";
+
+/// The folder. Clones share it.
+#[derive(Clone)]
+pub(crate) struct EntryFiles {
+    dir: PathBuf,
+    /// Keys whose removal from sled is not durable yet. Until it is, their files must stay.
+    removed: Arc<Mutex<Vec<Vec<u8>>>>,
+}
+
+impl EntryFiles {
+    /// Opens or creates the folder within sled's.
+    pub(crate) fn open(log_dir: &Path) -> io::Result<Self> {
+        let dir = log_dir.join("entries");
+        if !dir.exists() {
+            fs::create_dir(&dir)?;
+        }
+        files::remove_unfinished(&dir)?;
+        Ok(Self { dir, removed: Arc::default() })
+    }
+
+    /// Makes the folder itself durable; needed once, before the first file.
+    pub(crate) fn sync_parent(&self) -> io::Result<()> {
+        self.dir.parent().map_or(Ok(()), files::sync_folder)
+    }
+
+    fn path(&self, key: &[u8]) -> PathBuf {
+        self.dir.join(key.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+    }
+
+    pub(crate) fn read(&self, key: &[u8]) -> io::Result<Vec<u8>> {
+        let path = self.path(key);
+        fs::read(&path).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+    }
+
+    /// It is durable when this returns.
+    pub(crate) fn write(&self, key: &[u8], value: &[u8]) -> io::Result<()> {
+        files::replace(&self.path(key), value)
+    }
+
+    pub(crate) fn remove_after_sync(&self, key: &[u8]) {
+        self.removed.lock().expect(UNPOISONED).push(key.to_vec());
+    }
+
+    /// Removes the files of removed keys; sled must have been synced since.
+    pub(crate) fn finish_removals(&self) -> io::Result<()> {
+        let removed = std::mem::take(&mut *self.removed.lock().expect(UNPOISONED));
+        if removed.is_empty() {
+            return Ok(());
+        }
+        removed.iter().try_for_each(|key| files::remove_if_present(&self.path(key)))?;
+        files::sync_folder(&self.dir)
+    }
+}

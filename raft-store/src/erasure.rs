@@ -1,0 +1,114 @@
+//! Erases deleted file content from the data folder: from the content file, older snapshots, the log and its journal.
+//!
+//! Each node does this by itself, after it applied the deletion. It writes a snapshot without the content, and then removes
+//! everything that this snapshot replaces.
+
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use autoradio_machine::{LogIndex, Machine};
+use tokio::time::{sleep, timeout};
+
+use crate::{Consensus, ConsensusError, Options, log::LogStore, read_index::stopped};
+
+/// How often the task checks for work.
+const POLL_EVERY: Duration = Duration::from_millis(500);
+/// How long the new snapshot, the purge or a sync may take before the attempt is given up and repeated.
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+/// The pause before each of the journal's two files is erased. Writes would have to wait for an unfinished checkpoint.
+const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
+
+/// The newest entry that erased file content and has not been dealt with; 0 for none. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Erasures(Arc<AtomicU64>);
+
+impl Erasures {
+    pub(crate) fn note(&self, index: LogIndex) {
+        self.0.fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// For a state that does not show which entry erased content: one from a snapshot, or one whose level was just raised.
+    pub(crate) fn note_state(&self, machine: &Machine, index: LogIndex) {
+        if machine.may_have_erased_content() {
+            self.note(index);
+        }
+    }
+
+    fn take(&self) -> Option<LogIndex> {
+        Some(self.0.swap(0, Ordering::Relaxed)).filter(|index| *index > 0)
+    }
+}
+
+/// The task.
+pub(crate) struct Eraser {
+    erasures: Erasures,
+    log: LogStore,
+    delay: Duration,
+    reserve_bytes: u64,
+}
+
+impl Eraser {
+    pub(crate) fn new(erasures: Erasures, log: LogStore, options: &Options) -> Self {
+        Self { erasures, log, delay: options.erase_after, reserve_bytes: options.space_reserve_bytes }
+    }
+
+    /// Runs until the consensus stops.
+    pub(crate) async fn run(self, consensus: Consensus) {
+        let both = async { tokio::join!(tend_content_file(&consensus), self.erase_history(&consensus)) };
+        consensus.closing.run_until_cancelled(both).await;
+    }
+
+    async fn erase_history(&self, consensus: &Consensus) {
+        loop {
+            sleep(POLL_EVERY).await;
+            let Some(index) = self.erasures.take() else { continue };
+            sleep(self.delay).await;
+            if let Err(error) = self.erase_through(consensus, index).await {
+                tracing::warn!(%error, "deleted file content is still on disk; retrying");
+                self.erasures.note(index);
+            }
+        }
+    }
+
+    async fn erase_through(&self, consensus: &Consensus, index: LogIndex) -> Result<(), ConsensusError> {
+        if consensus.status().snapshot_index < index {
+            let needed = consensus.read(|machine| machine.size().bytes).saturating_add(self.reserve_bytes);
+            if consensus.space().available_bytes < needed {
+                return Err(ConsensusError::NoSpace(format!("a new snapshot needs {} MiB", needed >> 20)));
+            }
+            consensus.snapshot_now(STEP_TIMEOUT).await?;
+        }
+        consensus.raft.trigger().purge_log(index).await.map_err(stopped)?;
+        let is_purged = |metrics: &crate::types::Metrics| metrics.purged.is_some_and(|id| id.index >= index);
+        consensus.raft.wait(Some(STEP_TIMEOUT)).metrics(is_purged, "the log is purged").await.map_err(stopped)?;
+        let removed = consensus.snapshots.run(move |snapshots| snapshots.remove_before(index)).await;
+        removed.map_err(stopped)?.map_err(stopped)?;
+        for _ in 0..2 {
+            sleep(JOURNAL_PAUSE).await;
+            let erased = timeout(STEP_TIMEOUT, self.log.erase_removed()).await;
+            erased.map_err(io::Error::from).and_then(|erased| erased).map_err(stopped)?;
+        }
+        Ok(())
+    }
+}
+
+/// Erases the unused blocks of the content file, and stops the consensus after a read of that file failed.
+async fn tend_content_file(consensus: &Consensus) {
+    let content = &consensus.snapshots.content;
+    while content.check().is_ok() {
+        sleep(POLL_EVERY).await;
+        if let Err(error) = content.erase_released() {
+            tracing::warn!(%error, "deleted file content could not be erased; new content will overwrite it");
+        }
+    }
+    // An idle node applies nothing, so it would not notice. Building a snapshot reports the failure to openraft.
+    while consensus.raft.trigger().snapshot().await.is_ok() {
+        sleep(POLL_EVERY).await;
+    }
+}

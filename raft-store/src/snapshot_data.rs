@@ -1,0 +1,140 @@
+//! The machine's bytes of a snapshot, as a part of an open file: openraft sends and receives them a chunk at a time.
+
+use std::{
+    io::{self, Read, SeekFrom, Write},
+    ops::Range,
+    os::unix::fs::FileExt,
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
+
+use crate::{blocking::blocking, disk::Medium};
+
+/// A range of a file, with a position in it. Writing extends the range.
+#[derive(Debug)]
+pub(crate) struct SnapshotData {
+    medium: Medium,
+    start: u64,
+    length: u64,
+    position: u64,
+}
+
+impl SnapshotData {
+    /// All of a file.
+    pub(crate) fn new(medium: Medium) -> io::Result<Self> {
+        let length = match &medium {
+            Medium::Memory(bytes) => bytes.len() as u64,
+            Medium::Disk(file) => file.metadata()?.len(),
+        };
+        Ok(Self { medium, start: 0, length, position: 0 })
+    }
+
+    pub(crate) fn in_memory(bytes: Vec<u8>) -> Self {
+        Self { length: bytes.len() as u64, medium: Medium::Memory(bytes), start: 0, position: 0 }
+    }
+
+    /// A range that lies within it.
+    pub(crate) fn part(self, range: Range<u64>) -> Self {
+        Self { medium: self.medium, start: self.start + range.start, length: range.end - range.start, position: 0 }
+    }
+
+    pub(crate) fn length(&self) -> u64 {
+        self.length
+    }
+
+    pub(crate) fn rewind(&mut self) {
+        self.position = 0;
+    }
+
+    /// `most` bytes from `offset` on; fewer at its end.
+    pub(crate) fn chunk(&self, offset: u64, most: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.left(offset).min(most)];
+        self.read_at(&mut bytes, offset)?;
+        Ok(bytes)
+    }
+
+    fn left(&self, offset: u64) -> usize {
+        usize::try_from(self.length.saturating_sub(offset)).unwrap_or(usize::MAX)
+    }
+
+    /// Fills `buffer`, or reads up to the end.
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let count = self.left(offset).min(buffer.len());
+        let (buffer, at) = (&mut buffer[..count], self.start + offset.min(self.length));
+        match &self.medium {
+            Medium::Memory(bytes) => {
+                let mut cursor = io::Cursor::new(bytes);
+                cursor.set_position(at);
+                cursor.read_exact(buffer)?;
+            }
+            Medium::Disk(file) => blocking(|| file.read_exact_at(buffer, at))?,
+        }
+        Ok(count)
+    }
+}
+
+impl Read for SnapshotData {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.read_at(buffer, self.position).inspect(|count| self.position += *count as u64)
+    }
+}
+
+impl Write for SnapshotData {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let at = self.start + self.position;
+        match &mut self.medium {
+            Medium::Memory(all) => {
+                let mut cursor = io::Cursor::new(all);
+                cursor.set_position(at);
+                cursor.write_all(bytes)?;
+            }
+            Medium::Disk(file) => blocking(|| file.write_all_at(bytes, at))?,
+        }
+        self.position += bytes.len() as u64;
+        self.length = self.length.max(self.position);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl AsyncRead for SnapshotData {
+    fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(self.get_mut().read(buffer.initialize_unfilled()).map(|count| buffer.advance(count)))
+    }
+}
+
+impl AsyncWrite for SnapshotData {
+    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Poll::Ready(self.get_mut().write(bytes))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncSeek for SnapshotData {
+    fn start_seek(mut self: Pin<&mut Self>, to: SeekFrom) -> io::Result<()> {
+        let position = match to {
+            SeekFrom::Start(offset) => Some(offset),
+            SeekFrom::End(by) => self.length.checked_add_signed(by),
+            SeekFrom::Current(by) => self.position.checked_add_signed(by),
+        };
+        // A chunk behind a gap could never make a whole snapshot.
+        self.position = position.filter(|position| *position <= self.length).ok_or(io::ErrorKind::InvalidInput)?;
+        Ok(())
+    }
+
+    fn poll_complete(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<u64>> {
+        Poll::Ready(Ok(self.position))
+    }
+}
