@@ -1,11 +1,14 @@
 //! Nodes on a testbed, as an administrator starts them.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
     ask::told,
     clock::Clock,
     disk::Disk,
+    service_manager::ServiceManager,
     testbed::{Host, Job, Testbed, program},
     wait::{TIMEOUT, wait_until},
 };
@@ -17,6 +20,7 @@ pub struct Cluster {
     disks: BTreeMap<usize, Disk>,
     nodes: Vec<Option<Job>>,
     clocks: BTreeMap<usize, Clock>,
+    managers: BTreeMap<usize, ServiceManager>,
     options: Vec<String>,
     before: Vec<Vec<String>>,
     versions: BTreeMap<usize, PathBuf>,
@@ -48,6 +52,7 @@ impl Cluster {
             disks: BTreeMap::new(),
             nodes: (0..hosts).map(|_| None).collect(),
             clocks: BTreeMap::new(),
+            managers: BTreeMap::new(),
             options: options.iter().map(|&o| o.to_owned()).collect(),
             before: vec![Vec::new(); hosts],
             versions: BTreeMap::new(),
@@ -66,7 +71,9 @@ impl Cluster {
         self.versions.extend(folder.map(|folder| (n, folder)));
     }
 
-    pub(crate) fn program(&self, n: usize, name: &str) -> PathBuf {
+    /// The path of a program in the version that host `n` runs.
+    #[must_use]
+    pub fn program(&self, n: usize, name: &str) -> PathBuf {
         self.versions.get(&n).map_or_else(|| program(name), |folder| folder.join(name))
     }
 
@@ -151,19 +158,52 @@ impl Cluster {
         if !self.options.iter().any(|option| option == "--listen-client-urls") {
             line.extend(["--listen-client-urls".to_owned(), clients]);
         }
-        if !self.options.iter().any(|option| option == "--liquidsoap") {
+        if !self.options.iter().any(|option| option == "--liquidsoap") && self.has_liquidsoap_option(n) {
             line.extend(["--liquidsoap".to_owned(), "off".to_owned()]);
         }
         line.extend(self.options.iter().cloned());
         line
     }
 
+    /// The first release does not have it.
+    fn has_liquidsoap_option(&self, n: usize) -> bool {
+        self.versions.get(&n).is_none_or(|folder| {
+            let help = self.exec(n, &[&folder.join("autoradio-node").display().to_string(), "run", "--help"]).1;
+            help.contains("--liquidsoap")
+        })
+    }
+
     /// Starts node `n` with a verb; its log begins anew.
     pub fn start(&mut self, n: usize, verb: &[&str]) {
+        self.start_wrapped(n, &[], verb, Stdio::null());
+    }
+
+    fn start_wrapped(&mut self, n: usize, wrapper: &[String], verb: &[&str], input: Stdio) {
         assert!(self.nodes[n - 1].is_none(), "node {n} runs already");
-        let line = [self.before[n - 1].clone(), self.line(n, verb)].concat();
+        let line = [&self.before[n - 1][..], wrapper, &self.line(n, verb)[..]].concat();
         let line: Vec<&str> = line.iter().map(String::as_str).collect();
-        self.nodes[n - 1] = Some(self.testbed.spawn(Host::Node(n), &format!("node{n}.log"), &line));
+        self.nodes[n - 1] = Some(self.testbed.spawn_with_input(Host::Node(n), &format!("node{n}.log"), &line, input));
+    }
+
+    /// Gives node `n`, which does not run yet, a notify socket and a descriptor store, as systemd does.
+    pub fn supervise(&mut self, n: usize) {
+        let path = self.socket(n).with_file_name("notify");
+        self.managers.insert(n, ServiceManager::listen(&path));
+        self.before[n - 1].extend(["env".to_owned(), format!("NOTIFY_SOCKET={}", path.display())]);
+    }
+
+    /// Sends a supervised node the restart signal and waits for its exit. Returns the descriptor that holds its connections.
+    pub fn hand_over(&mut self, n: usize) -> OwnedFd {
+        let pid = Pid::from_raw(self.pid(n).cast_signed()).expect("a process id");
+        kill_process(pid, Signal::USR2).expect("the node runs");
+        assert_eq!(self.wait_exit(n), 0, "the exit code of node {n}");
+        self.managers.get_mut(&n).expect("the node is supervised").take_stored()
+    }
+
+    /// Starts node `n` with the descriptor that its previous process stored.
+    pub fn take_over(&mut self, n: usize, stored: OwnedFd) {
+        let script = r#"exec 3<&0 </dev/null; LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover exec "$@""#;
+        self.start_wrapped(n, &["bash", "-c", script, "bash"].map(str::to_owned), &["run"], stored.into());
     }
 
     /// Starts a node that ended again with `run`.

@@ -14,6 +14,8 @@ mod listener;
 mod own_ca;
 mod own_etc;
 mod process;
+pub mod release;
+mod service_manager;
 mod testbed;
 mod timing;
 mod tones;

@@ -2,11 +2,17 @@
 
 use std::{
     fs::File,
+    os::fd::AsFd,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
-    sync::atomic::{AtomicU32, Ordering},
+    sync::{
+        OnceLock,
+        atomic::{AtomicU32, Ordering},
+    },
     time::Duration,
 };
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::{undo::Undo, wait::wait_until};
 
@@ -43,6 +49,8 @@ pub struct Testbed {
     id: String,
     down: Undo,
     folder: tempfile::TempDir,
+    /// The network that a thread left by [`Testbed::enter`].
+    outside: OnceLock<File>,
 }
 
 /// A program on a host; killed with its children when dropped.
@@ -54,7 +62,7 @@ pub struct Job {
 static NEXT: AtomicU32 = AtomicU32::new(0);
 
 /// The project's folder.
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the crate is two below the root").to_owned()
 }
 
@@ -78,7 +86,7 @@ impl Testbed {
         let id = format!("{}n{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
         let folder = tempfile::tempdir().expect("a temporary folder");
         let down = Undo::by(r#"AUTORADIO_TESTBED_ID=$1 "$2" down"#, &[id.as_ref(), script().as_ref()]);
-        let testbed = Self { id, down, folder };
+        let testbed = Self { id, down, folder, outside: OnceLock::new() };
         testbed.script(&["up", &hosts.to_string()]);
         testbed
     }
@@ -97,10 +105,22 @@ impl Testbed {
         command
     }
 
+    fn namespace(&self, host: Host) -> String {
+        format!("autoradio-{}-{}", self.id, host.argument())
+    }
+
+    /// Moves the calling thread into a host's network. Sockets that it opens from now on belong to that host.
+    /// The same thread must drop the testbed.
+    pub fn enter(&self, host: Host) {
+        self.outside.get_or_init(|| File::open("/proc/thread-self/ns/net").expect("the thread has a network"));
+        let namespace = File::open(Path::new("/run/netns").join(self.namespace(host))).expect("the host is up");
+        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("this runs as root");
+    }
+
     /// What `scripts/testbed exec` comes to. Tests ask nodes thousands of times: a shell each time would be much of their work.
     fn on(&self, host: Host, command: &[&str]) -> Command {
         let mut ip = Command::new("ip");
-        ip.args(["netns", "exec", &format!("autoradio-{}-{}", self.id, host.argument())]);
+        ip.args(["netns", "exec", &self.namespace(host)]);
         ip.args(command).stdin(Stdio::null());
         ip
     }
@@ -137,6 +157,10 @@ impl Testbed {
     /// Starts a program on a host; its output goes to a file in the testbed's folder.
     #[must_use]
     pub fn spawn(&self, host: Host, log: &str, command: &[&str]) -> Job {
+        self.spawn_with_input(host, log, command, Stdio::null())
+    }
+
+    pub(crate) fn spawn_with_input(&self, host: Host, log: &str, command: &[&str], input: Stdio) -> Job {
         let path = self.folder("logs").join(log);
         // What a program before it wrote is kept for who looks for a fault.
         if let Some(older) = (1..).map(|n| path.with_extension(format!("{n}.log"))).find(|path| !path.exists()) {
@@ -144,6 +168,7 @@ impl Testbed {
         }
         let log = File::create(path).expect("a log file");
         let mut line = self.on(host, command);
+        line.stdin(input);
         // A group of its own, so that the whole of it can be killed.
         std::os::unix::process::CommandExt::process_group(&mut line, 0);
         let child = line.stdout(log.try_clone().expect("a second handle")).stderr(log).spawn().expect("ip runs");
@@ -159,6 +184,12 @@ impl Testbed {
 
 impl Drop for Testbed {
     fn drop(&mut self) {
+        // Taking the hosts down kills every process that is still in their networks.
+        if let Some(outside) = self.outside.get()
+            && let Err(error) = move_into_link_name_space(outside.as_fd(), Some(LinkNameSpaceType::Network))
+        {
+            eprintln!("cannot leave the testbed's network: {error}");
+        }
         if std::thread::panicking() {
             for file in std::fs::read_dir(self.folder("logs")).into_iter().flatten().flatten() {
                 let text = std::fs::read_to_string(file.path()).unwrap_or_default();

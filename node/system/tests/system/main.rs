@@ -18,6 +18,7 @@ mod ports;
 mod programmes;
 mod readme;
 mod redirects;
+mod releases;
 mod secrets;
 mod sender;
 mod snapshots;

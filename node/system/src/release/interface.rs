@@ -1,0 +1,254 @@
+//! The public names of a release: commands, flags, variables, routes, RPCs, JSON fields, metrics and exit codes.
+//!
+//! The fixture has one line per probe: `PROBE => FACT FACT…`. The check repeats each probe, in order, and expects at least
+//! the same facts. `probes.txt` describes the kinds of probe.
+
+use std::{collections::BTreeSet, io::Read, path::Path};
+
+use serde_json::Value;
+
+use super::{
+    Release, http, input, lines,
+    reflection::{Grpc, Schema},
+    shell, write,
+};
+use crate::{Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, wait_until};
+
+const FILE: &str = "interface.txt";
+const SEPARATOR: &str = " => ";
+
+type Facts = BTreeSet<String>;
+
+/// One node with a source and a listener on `/live.mp3`.
+struct Station {
+    grpc: Grpc,
+    schema: Schema,
+    login: Credentials,
+    _clients: (Tone, Recording),
+    cluster: Cluster,
+}
+
+/// Writes the fixture with the release's binaries.
+pub fn record(release: &Release, binaries: &Path) {
+    let station = Station::start(Some(binaries));
+    let mut probes = Vec::new();
+    ["radioctl", "autoradio-node"].into_iter().for_each(|program| station.find_commands(program, &mut probes));
+    let flags = station.observe("help autoradio-node run");
+    for flag in flags.iter().filter_map(|flag| flag.strip_prefix("--")).filter(|flag| !flag.contains('=')) {
+        let name = flag.replace('-', "_").to_uppercase();
+        probes.extend(["AUTORADIO", "ETCD"].map(|prefix| format!("variable {prefix}_{name} --{flag}")));
+    }
+    probes.extend(station.schema.keys().cloned());
+    probes.extend(listed_probes(release));
+    let mut text =
+        format!("# The interface of release {}. Written by scripts/record-release; do not edit.\n", release.commit);
+    let mut global = station.observe("help radioctl");
+    global.retain(|fact| fact.starts_with('-') || fact.starts_with("env="));
+    for probe in probes {
+        let mut facts = Vec::from_iter(station.observe(&probe));
+        // Global options are recorded once, whether or not the help of each command repeats them.
+        facts.retain(|fact| !probe.starts_with("help radioctl ") || !global.contains(fact));
+        if !facts.is_empty() {
+            text += &format!("{probe}{SEPARATOR}{}\n", facts.join(" "));
+        }
+    }
+    write(&release.fixture(FILE), text.as_bytes());
+}
+
+/// Repeats the release's probes with the current build.
+pub fn check(release: &Release) {
+    let lost = Station::start(None).lost_facts(release);
+    assert!(lost.is_empty(), "these names of {} no longer work:\n{}", release.commit, lost.join("\n"));
+}
+
+/// Repeats the release's probes with its own `radioctl` and a node of the current build.
+pub fn check_old_radioctl(release: &Release, binaries: &Path) {
+    let mut station = Station::start(None);
+    station.cluster.install(1, Some(binaries.to_owned()));
+    let lost = station.lost_facts(release);
+    assert!(lost.is_empty(), "radioctl of {} fails with this version:\n{}", release.commit, lost.join("\n"));
+}
+
+/// The sections of `probes.txt` up to and including the release's own.
+fn listed_probes(release: &Release) -> Vec<String> {
+    let later: Vec<_> = Release::all().into_iter().skip_while(|other| other.commit != release.commit).skip(1).collect();
+    let is_later = |line: &String| later.iter().any(|other| *line == format!("[{}]", other.commit));
+    let lines = lines(&input("probes.txt")).into_iter();
+    let own_prefix = format!("only {} ", release.commit);
+    let lines = lines.take_while(|line| !is_later(line)).map(|line| line.trim_start_matches(&own_prefix).to_owned());
+    lines.filter(|line| !line.starts_with('[') && !line.starts_with("only ")).collect()
+}
+
+impl Station {
+    fn start(binaries: Option<&Path>) -> Self {
+        let mut cluster = super::single_host(binaries);
+        cluster.found();
+        super::wait_healthy(&cluster, 1);
+        let login = cluster.create_mount(1, "/live.mp3");
+        let source = Tone::start(&cluster.testbed, Encoding::Mp3, &login, Host::Node(1), 400);
+        wait_until("the mount is on air", TIMEOUT, || cluster.origin(1, &login.mount));
+        let listener = Recording::start(&cluster.testbed, "live.mp3", Host::Node(1), &login.mount);
+        wait_until("the listener and the bit rate are reported", TIMEOUT, || {
+            let status = cluster.status(1);
+            let mount = &status["mounts"][0];
+            (mount["listeners"] == 1 && mount["bitrate_bits_per_s"].as_u64() > Some(0)).then_some(())
+        });
+        let grpc = Grpc::new(&cluster);
+        Self { schema: grpc.schema(), grpc, login, _clients: (source, listener), cluster }
+    }
+
+    fn lost_facts(&self, release: &Release) -> Vec<String> {
+        let recorded = lines(&release.fixture(FILE));
+        assert!(!recorded.is_empty(), "something was recorded");
+        let lost = |line: &String| {
+            let (probe, facts) = line.rsplit_once(SEPARATOR).expect("a probe and its facts");
+            let current = self.observe(probe);
+            let lost: Vec<_> =
+                facts.split(' ').filter(|it| !holds(&current, it) && !self.is_hidden(probe, it)).collect();
+            (!lost.is_empty()).then(|| format!("{probe}: lost {lost:?}, found {current:?}"))
+        };
+        recorded.iter().filter_map(lost).collect()
+    }
+
+    /// Whether a subcommand or flag is still accepted although the help no longer lists it.
+    fn is_hidden(&self, probe: &str, fact: &str) -> bool {
+        let Some(command) = probe.strip_prefix("help ").filter(|_| !fact.contains('=')) else { return false };
+        let (code, _, error) = shell(&self.cluster, 1, &format!("{command} {fact} --help"));
+        code == 0 || error.contains("a value is required")
+    }
+
+    fn find_commands(&self, command: &str, probes: &mut Vec<String>) {
+        probes.push(format!("help {command}"));
+        for fact in self.observe(&format!("help {command}")) {
+            if !fact.starts_with('-') && !fact.contains('=') && fact != "help" {
+                self.find_commands(&format!("{command} {fact}"), probes);
+            }
+        }
+    }
+
+    fn observe(&self, probe: &str) -> Facts {
+        let (kind, rest) = probe.split_once(' ').expect("a probe has a kind");
+        let signature = || self.schema.get(probe).cloned().unwrap_or_default();
+        match kind {
+            "help" => help_facts(&shell(&self.cluster, 1, &format!("{rest} --help")).1),
+            "variable" => self.variable_facts(rest),
+            "message" | "enum" => signature(),
+            "rpc" => signature().into_iter().chain(self.grpc.served_at(rest)).collect(),
+            "run" => self.command_facts(rest),
+            "front" => self.route_facts(http::FRONT, rest),
+            "client" => self.route_facts(http::CLIENT_PORT, rest),
+            _ => panic!("unknown kind of probe: {probe}"),
+        }
+    }
+
+    /// A variable is read if an invalid value in it is reported under its flag. Another invalid option, which is checked
+    /// last, keeps the daemon from starting if the value is accepted.
+    fn variable_facts(&self, probe: &str) -> Facts {
+        let (variable, flag) = probe.split_once(' ').expect("a variable and a flag");
+        let guard =
+            if flag == "--auto-compaction-mode" { "--auto-compaction-retention" } else { "--auto-compaction-mode" };
+        let (_, _, error) = shell(
+            &self.cluster,
+            1,
+            &format!(
+                "AUTORADIO_PUBLIC_IP=10.77.0.1 {variable}='?' autoradio-node run --data-dir=unused {guard}=invalid"
+            ),
+        );
+        error.contains(&format!("{flag} ")).then(|| "read".to_owned()).into_iter().collect()
+    }
+
+    fn command_facts(&self, command: &str) -> Facts {
+        let (code, out, err) = shell(&self.cluster, 1, command);
+        let mut facts = Facts::from([format!("exit={code}")]);
+        for (stream, text) in [("", out), ("stderr", err)] {
+            if let Ok(value) = serde_json::from_str::<Value>(&text) {
+                json_facts(&value, stream, &mut facts);
+            }
+        }
+        facts
+    }
+
+    fn route_facts(&self, address: &str, request: &str) -> Facts {
+        let (line, body) = request.find(" {").map_or((request, ""), |at| (&request[..at], &request[at + 1..]));
+        let login = http::basic_auth(&self.login.username, &self.login.password);
+        let headers: &[&str] = match address {
+            http::FRONT if line.contains(&self.login.mount) => &[&login, "Icy-MetaData: 1"],
+            http::FRONT => &[&login],
+            _ => &["Content-Type: application/json"],
+        };
+        let response = http::request(address, line, headers, body).unwrap_or_else(|error| panic!("{request}: {error}"));
+        let mut facts = Facts::from([format!("status={}", response.status), format!("type={}", response.media_type())]);
+        let is_public = |name: &&String| ["icy-", "ice-", "access-control-"].iter().any(|it| name.starts_with(it));
+        facts.extend(response.headers.keys().filter(is_public).map(|name| format!("header={name}")));
+        let text = || {
+            let mut text = String::new();
+            (&response.stream).read_to_string(&mut text).unwrap_or_else(|error| panic!("{request}: {error}"));
+            text
+        };
+        if response.media_type().ends_with("json") {
+            // A streaming route sends one value after another, and does not end.
+            let first = serde_json::Deserializer::from_reader(&response.stream).into_iter::<Value>().next();
+            first.into_iter().flatten().for_each(|value| json_facts(&value, "", &mut facts));
+        } else if response.media_type().ends_with("xml") {
+            let text = text();
+            let names = text.split("</").skip(1).filter_map(|tag| tag.split('>').next());
+            facts.extend(names.map(|name| format!("<{name}>")));
+        } else if line.ends_with("/metrics") {
+            facts.extend(text().lines().filter_map(metric_fact));
+        }
+        facts
+    }
+}
+
+/// A JSON field that was null has no recorded type, and may have any.
+fn holds(current: &Facts, fact: &str) -> bool {
+    current.contains(fact) || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
+}
+
+/// Subcommands, flags and variables in a help text.
+fn help_facts(help: &str) -> Facts {
+    let (mut facts, mut in_commands) = (Facts::new(), false);
+    for line in help.lines() {
+        let (indent, mut words) =
+            (line.len() - line.trim_start().len(), line.split([' ', ',', '[']).filter(|it| !it.is_empty()));
+        if indent == 0 && !line.is_empty() {
+            in_commands = line == "Commands:";
+        } else if indent == 2 && line.starts_with("  -") || indent == 6 && line.trim_start().starts_with("--") {
+            facts.extend(words.take_while(|word| word.starts_with('-')).map(str::to_owned));
+        } else if indent == 2 && in_commands {
+            facts.extend(words.next().map(str::to_owned));
+        }
+    }
+    let variables = help.split("[env:").skip(1).filter_map(|rest| rest.trim_start().split([']', '=']).next());
+    facts.extend(variables.map(|name| format!("env={name}")));
+    facts
+}
+
+/// The path of each field, and its type unless it is null.
+fn json_facts(value: &Value, path: &str, facts: &mut Facts) {
+    let kind = match value {
+        Value::Object(fields) => {
+            fields.iter().for_each(|(name, value)| json_facts(value, &format!("{path}.{name}"), facts));
+            ":object"
+        }
+        Value::Array(items) => {
+            items.iter().for_each(|item| json_facts(item, &format!("{path}[]"), facts));
+            ":array"
+        }
+        Value::String(_) => ":string",
+        Value::Number(_) => ":number",
+        Value::Bool(_) => ":bool",
+        Value::Null => "",
+    };
+    facts.insert(format!("{path}{kind}"));
+}
+
+/// A metric's name with its type, or with the names of its labels.
+fn metric_fact(line: &str) -> Option<String> {
+    if line.starts_with('#') {
+        return line.strip_prefix("# TYPE ").map(|typed| typed.replace(' ', ":"));
+    }
+    let name = line.split(['{', ' ']).next()?;
+    let labels = line.split(['{', ',']).skip(1).filter_map(|label| Some(label.split_once('=')?.0));
+    Some(format!("{name}{{{}}}", labels.collect::<Vec<_>>().join(",")))
+}

@@ -1,0 +1,223 @@
+//! Stored state: a data folder with a snapshot and a log tail, a backup, and what the release reported about them.
+
+use std::{collections::BTreeMap, io::Write, path::Path};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Release, http, input, lines, read_json, shell, shell_ok, work_dir, workload, write_json};
+use crate::{Cluster, TIMEOUT, wait_until};
+
+const DATA: &str = "data.tar.xz";
+const BACKUP: &str = "backup.tar.xz";
+const STATE: &str = "state.json";
+
+/// The login that `populate.sh` creates before it enables authentication.
+const AS_ROOT: &str = "export ETCDCTL_USER=root:root-password";
+
+/// Fields that describe the responding node rather than stored state.
+const VOLATILE: [&str; 2] = ["header", "ready"];
+
+/// The stored fields of a mount in radioctl's output. The others describe what is on air.
+const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
+
+/// What a node reported about its stored state.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct State {
+    recorded_at_s: u64,
+    /// The store's revision at that time; `$REVISION` in the commands.
+    revision: u64,
+    /// Mount, user and password of each source.
+    logins: Vec<[String; 3]>,
+    /// The output of commands whose result a restored backup shares.
+    everywhere: BTreeMap<String, Value>,
+    /// The output of commands whose result belongs to the cluster's identity.
+    same_cluster: BTreeMap<String, Value>,
+}
+
+/// Runs one stage of `populate.sh` on host 1: `accepted`, then `tail`.
+pub fn populate(cluster: &Cluster, stage: &str) {
+    shell_ok(cluster, 1, &format!("bash '{}' {stage}", input("populate.sh").display()));
+}
+
+/// Writes the fixtures with the release's binaries.
+pub fn record(release: &Release, binaries: &Path) {
+    let mut cluster = super::single_host(Some(binaries));
+    cluster.found();
+    super::wait_healthy(&cluster, 1);
+    populate(&cluster, "accepted");
+    let snapshot = workload::write_until_snapshot(&cluster, 1, 0);
+    populate(&cluster, "tail");
+    assert_eq!(workload::newest_snapshot(&cluster, 1), snapshot, "the rejected writes are in the log tail");
+    write_json(&release.fixture(STATE), &State::of(&cluster));
+    shell_ok(&cluster, 1, "mkdir backup && radioctl backup >backup/backup");
+    assert_eq!(cluster.terminate(1), 0);
+    super::pack(&work_dir(&cluster).join("backup"), &release.fixture(BACKUP));
+    super::pack(&cluster.data_dir(1), &release.fixture(DATA));
+}
+
+/// Starts the current build on the release's data folder, and again on what the current build made of it.
+pub fn check_data_folder(release: &Release) {
+    let state: State = read_json(&release.fixture(STATE));
+    let mut cluster = super::single_host(None);
+    super::turn_clock_back(&mut cluster, state.recorded_at_s);
+    super::unpack(&release.fixture(DATA), &cluster.data_dir(1));
+    assert!(workload::newest_snapshot(&cluster, 1) > 0, "the fixture has a snapshot");
+    for is_last in [false, true] {
+        cluster.restart(1);
+        super::wait_healthy(&cluster, 1);
+        state.assert_kept(&cluster, 1);
+        // Sources change what the node reports about their mounts.
+        if is_last {
+            state.assert_sources_play();
+        }
+        assert_eq!(cluster.terminate(1), 0);
+    }
+}
+
+/// Restores the release's backup with the current build.
+pub fn check_backup(release: &Release) {
+    let state: State = read_json(&release.fixture(STATE));
+    let mut cluster = super::single_host(None);
+    super::turn_clock_back(&mut cluster, state.recorded_at_s);
+    super::unpack(&release.fixture(BACKUP), &work_dir(&cluster));
+    cluster.restart(1);
+    let is_waiting = || cluster.radioctl(1, &["status"]).2.contains("autoradio-node init").then_some(());
+    wait_until("the node waits for a cluster", TIMEOUT, is_waiting);
+    shell_ok(&cluster, 1, "radioctl restore backup");
+    super::wait_healthy(&cluster, 1);
+    state.assert_reports(&cluster, 1, &state.everywhere);
+    state.assert_sources_play();
+}
+
+impl State {
+    /// Runs the commands of `reports.txt` on host 1, after both stages of [`populate`].
+    #[must_use]
+    pub fn of(cluster: &Cluster) -> Self {
+        let header = shell_ok(cluster, 1, &format!("{AS_ROOT}; etcdctl get app/last -w json"));
+        let header: Value = serde_json::from_str(&header).expect("JSON");
+        let login = |line: String| -> [String; 3] {
+            line.split(' ').map(str::to_owned).collect::<Vec<_>>().try_into().expect("mount, user and password")
+        };
+        let mut state = Self {
+            recorded_at_s: super::now_s(),
+            revision: header["header"]["revision"].as_u64().expect("a revision"),
+            logins: lines(&work_dir(cluster).join("logins")).into_iter().map(login).collect(),
+            everywhere: BTreeMap::new(),
+            same_cluster: BTreeMap::new(),
+        };
+        for line in lines(&input("reports.txt")) {
+            let (scope, command) = line.split_once(' ').expect("a scope and a command");
+            let output = match state.report(cluster, 1, command) {
+                Err(error) if error.contains("unrecognized subcommand") => continue,
+                output => output.unwrap_or_else(|error| panic!("{command}: {error}")),
+            };
+            match scope {
+                "everywhere" => state.everywhere.insert(command.into(), output),
+                "same-cluster" => state.same_cluster.insert(command.into(), output),
+                _ => panic!("reports.txt: unknown scope {scope:?}"),
+            };
+        }
+        state
+    }
+
+    /// Asserts that node `n` reports everything that was recorded. It may report additional fields.
+    pub fn assert_kept(&self, cluster: &Cluster, n: usize) {
+        self.assert_reports(cluster, n, &self.everywhere);
+        self.assert_reports(cluster, n, &self.same_cluster);
+    }
+
+    /// Asserts that each recorded login can send to its mount on host 1, and that a listener gets the stream. The calling
+    /// thread must be in the network of one of the hosts.
+    pub fn assert_sources_play(&self) {
+        // Five seconds of MP3 at 128 kbit/s.
+        let audio = [&b"\xff\xfb\x90\x00"[..], &[0; 413]].concat().repeat(200);
+        for [mount, user, password] in &self.logins {
+            assert!(http::source(mount, user, "wrong", "audio/mpeg").is_none(), "{mount} accepts a wrong password");
+            let connect = || http::source(mount, user, password, "audio/mpeg");
+            let (mut source, _) = wait_until(&format!("{user} can send to {mount}"), TIMEOUT, connect);
+            source.write_all(&audio).expect("the source is connected");
+            let (listener, _) = wait_until(&format!("{mount} plays"), TIMEOUT, || http::listener(mount, &[]));
+            assert_eq!(listener.peek(&mut [0]).ok(), Some(1), "a listener of {mount} receives audio");
+        }
+    }
+
+    fn assert_reports(&self, cluster: &Cluster, n: usize, reports: &BTreeMap<String, Value>) {
+        assert!(!reports.is_empty(), "something was recorded");
+        let mut lost = Vec::new();
+        for (command, recorded) in reports {
+            match self.report(cluster, n, command) {
+                Ok(output) => differences(recorded, &output, &format!("{command}: "), &mut lost),
+                Err(error) => lost.push(format!("{command}: {error}")),
+            }
+        }
+        assert!(lost.is_empty(), "host{n} differs from the recorded state:\n{}", lost.join("\n"));
+    }
+
+    fn report(&self, cluster: &Cluster, n: usize, command: &str) -> Result<Value, String> {
+        let (code, out, err) = shell(cluster, n, &format!("{AS_ROOT} REVISION={}; {command}", self.revision));
+        if code != 0 {
+            return Err(format!("exit code {code}: {err}"));
+        }
+        let mut output: Value = serde_json::from_str(&out).unwrap_or_else(|_| out.lines().collect());
+        remove_volatile(&mut output);
+        Ok(output)
+    }
+}
+
+fn remove_volatile(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            let is_mount = STORED_IN_MOUNT.iter().all(|name| fields.contains_key(*name));
+            fields.retain(|name, _| {
+                if is_mount { STORED_IN_MOUNT.contains(&name.as_str()) } else { !VOLATILE.contains(&name.as_str()) }
+            });
+            fields.values_mut().for_each(remove_volatile);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_volatile),
+        _ => {}
+    }
+}
+
+/// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields. Lists must keep their length, except
+/// for the audit log, which is sorted newest first and may grow.
+fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
+    match (recorded, current) {
+        (Value::Object(fields), Value::Object(_)) => {
+            fields
+                .iter()
+                .for_each(|(name, value)| differences(value, &current[name], &format!("{path}.{name}"), found));
+        }
+        (Value::Array(old), Value::Array(new))
+            if old.len() == new.len() || path.ends_with(".entries") && old.len() < new.len() =>
+        {
+            for (index, (old, new)) in old.iter().zip(&new[new.len() - old.len()..]).enumerate() {
+                differences(old, new, &format!("{path}[{index}]"), found);
+            }
+        }
+        _ if recorded == current => {}
+        _ => found.push(format!("{path} was {recorded} and is {current}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn count(recorded: &Value, current: &Value) -> usize {
+        let mut found = Vec::new();
+        differences(recorded, current, "", &mut found);
+        found.len()
+    }
+
+    #[test]
+    fn only_new_fields_and_newer_audit_entries_are_tolerated() {
+        let recorded = json!({"kvs": [{"key": "a"}], "entries": [2, 1]});
+        assert_eq!(count(&recorded, &json!({"kvs": [{"key": "a", "new": 1}], "entries": [3, 2, 1]})), 0);
+        assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}], "entries": [2, 1]})), 1);
+        assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}, {"key": "a"}], "entries": [2]})), 2);
+        assert_eq!(count(&recorded, &json!({"entries": [2, 9, 1]})), 2);
+    }
+}

@@ -1,0 +1,68 @@
+//! Upgrades that stop every node first, and the refusal to do otherwise where a release cannot share a cluster.
+
+use autoradio_system::{
+    Cluster, Host,
+    release::{
+        shell_ok,
+        state::{State, populate},
+        wait_healthy,
+        workload::{every_command, wait_alike},
+    },
+};
+
+use crate::{broadcast::Broadcast, old_cluster, releases};
+
+/// The checksum of every file in node `n`'s data folder. The lock only holds a process id.
+fn checksums(cluster: &Cluster, n: usize) -> String {
+    let folder = cluster.data_dir(n);
+    shell_ok(cluster, n, &format!("find '{}' -type f ! -name lock -exec sha256sum {{}} + | sort", folder.display()))
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn a_cluster_of_each_release_keeps_its_state() {
+    for (_, binaries) in releases() {
+        let mut cluster = old_cluster(3, &binaries);
+        ["accepted", "tail"].into_iter().for_each(|stage| populate(&cluster, stage));
+        let state = State::of(&cluster);
+        (1..=3).for_each(|n| assert_eq!(cluster.terminate(n), 0));
+        for n in 1..=3 {
+            cluster.install(n, None);
+            cluster.restart(n);
+        }
+        for n in 1..=3 {
+            wait_healthy(&cluster, n);
+            state.assert_kept(&cluster, n);
+        }
+        cluster.testbed.enter(Host::Client);
+        state.assert_sources_play();
+        shell_ok(&cluster, 1, "radioctl auth disable");
+        (1..=3).for_each(|n| every_command(&cluster, n, n));
+        wait_alike(&cluster, 3);
+        Broadcast::start(&cluster, 3).assert_lossless();
+    }
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn a_rolling_upgrade_that_cannot_work_is_refused_before_anything_is_written() {
+    for (_, binaries) in releases().into_iter().filter(|(release, _)| !release.is_rolling) {
+        for hosts in [3, 2] {
+            let mut cluster = old_cluster(hosts, &binaries);
+            populate(&cluster, "accepted");
+            assert_eq!(cluster.terminate(hosts), 0);
+            let before = checksums(&cluster, hosts);
+            cluster.install(hosts, None);
+            cluster.restart(hosts);
+            assert_ne!(cluster.wait_exit(hosts), 0);
+            let log = cluster.log(hosts).to_lowercase();
+            assert!(log.contains("stop all"), "the refusal gives instructions: {log}");
+            assert_eq!(checksums(&cluster, hosts), before);
+            cluster.install(hosts, Some(binaries.clone()));
+            cluster.restart(hosts);
+            (1..=hosts).for_each(|n| wait_healthy(&cluster, n));
+            shell_ok(&cluster, hosts, "radioctl create-mount /after.mp3");
+            wait_alike(&cluster, hosts);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Node-by-node upgrades: old and new nodes in one cluster.
+
+use std::path::PathBuf;
+
+use autoradio_system::{
+    Cluster, TIMEOUT,
+    release::{
+        shell_ok, state, wait_healthy,
+        workload::{every_command, move_leader, newest_snapshot, wait_alike, write_until_snapshot},
+    },
+    wait_until,
+};
+
+use crate::{broadcast::Broadcast, old_cluster, releases};
+
+/// More entries than a node keeps behind its snapshot for followers that lag.
+const KEPT_ENTRIES: u64 = 2_100;
+
+fn rolling_releases() -> Vec<PathBuf> {
+    let rolling: Vec<_> = releases().into_iter().filter(|(release, _)| release.is_rolling).map(|(_, it)| it).collect();
+    assert!(!rolling.is_empty(), "scripts/releases.txt lists no release with a rolling upgrade");
+    rolling
+}
+
+/// Restarts node `n` as systemd does, into the given binaries (`None`: the current build).
+fn replace(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathBuf>) {
+    let parcel = cluster.hand_over(n);
+    cluster.install(n, binaries);
+    cluster.take_over(n, parcel);
+    cluster.wait_log(n, "taken over");
+    assert!(cluster.log(n).contains("lost=0"), "host{n} lost connections in the hand-over");
+    (1..=hosts).for_each(|n| wait_healthy(cluster, n));
+}
+
+fn upgrade_on_air(hosts: usize) {
+    for binaries in rolling_releases() {
+        let mut cluster = old_cluster(hosts, &binaries);
+        let mut broadcast = Broadcast::start(&cluster, hosts);
+        let mut round = 0;
+        for upgraded in 1..=hosts {
+            replace(&mut cluster, hosts, upgraded, None);
+            broadcast.assert_playing();
+            // The last host runs the old version until the last step.
+            for leader in [hosts, 1] {
+                move_leader(&cluster, hosts, leader);
+                for n in 1..=hosts {
+                    round += 1;
+                    every_command(&cluster, n, round);
+                }
+                wait_alike(&cluster, hosts);
+                broadcast.assert_playing();
+                println!("{upgraded} of {hosts} nodes upgraded, host{leader} leads: same state, audio flows");
+            }
+        }
+        broadcast.assert_lossless();
+    }
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn three_nodes_are_upgraded_without_losing_a_frame() {
+    upgrade_on_air(3);
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn two_nodes_are_upgraded_without_losing_a_frame() {
+    upgrade_on_air(2);
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn a_node_can_go_back_while_another_still_runs_the_old_version() {
+    for binaries in rolling_releases() {
+        let mut cluster = old_cluster(3, &binaries);
+        let broadcast = Broadcast::start(&cluster, 3);
+        replace(&mut cluster, 3, 1, None);
+        move_leader(&cluster, 3, 1);
+        every_command(&cluster, 1, 1);
+        write_until_snapshot(&cluster, 1, 0);
+        replace(&mut cluster, 3, 1, Some(binaries));
+        every_command(&cluster, 1, 2);
+        wait_alike(&cluster, 3);
+        broadcast.assert_lossless();
+    }
+}
+
+/// Keeps `follower` down until `leader` has dropped the entries it needs, so that it can only catch up by a snapshot.
+fn send_snapshot(cluster: &mut Cluster, leader: usize, follower: usize, round: usize) {
+    move_leader(cluster, 3, leader);
+    assert_eq!(cluster.terminate(follower), 0);
+    let metrics = shell_ok(cluster, leader, "curl --silent --fail http://127.0.0.1/metrics");
+    let index =
+        metrics.lines().find_map(|line| line.strip_prefix("autoradio_raft_last_log_index ")?.parse::<u64>().ok());
+    every_command(cluster, leader, round);
+    let snapshot = write_until_snapshot(cluster, leader, index.expect("the metric is there") + KEPT_ENTRIES);
+    move_leader(cluster, 3, leader);
+    cluster.restart(follower);
+    let has_it = || (newest_snapshot(cluster, follower) == snapshot).then_some(());
+    wait_until(&format!("host{follower} has the snapshot of host{leader}"), TIMEOUT, has_it);
+    wait_alike(cluster, 3);
+    every_command(cluster, follower, round + 1);
+    wait_alike(cluster, 3);
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and earlier releases"]
+fn snapshots_are_sent_in_both_directions() {
+    for binaries in rolling_releases() {
+        let mut cluster = old_cluster(3, &binaries);
+        state::populate(&cluster, "accepted");
+        let upgrade = |cluster: &mut Cluster, n: usize| {
+            assert_eq!(cluster.terminate(n), 0);
+            cluster.install(n, None);
+            cluster.restart(n);
+            wait_alike(cluster, 3);
+        };
+        upgrade(&mut cluster, 3);
+        send_snapshot(&mut cluster, 1, 3, 1);
+        send_snapshot(&mut cluster, 3, 2, 3);
+        (1..=2).for_each(|n| upgrade(&mut cluster, n));
+        every_command(&cluster, 2, 5);
+        wait_alike(&cluster, 3);
+    }
+}
