@@ -8,23 +8,24 @@ use std::{
 
 /// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
 /// `docs/design.md`.
-const WALLS: [(&str, &[&str]); 18] = [
+const WALLS: [(&str, &[&str]); 19] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
-    ("raft-store/machine", &[]),
+    ("node/text", &[]),
+    ("raft-store/machine", &["text"]),
     ("raft-store/bolt", &[]),
     ("raft-store", &["machine", "watched"]),
-    ("node/media", &[]),
-    ("node/policy", &["machine"]),
+    ("node/media", &["text"]),
+    ("node/policy", &["machine", "text"]),
     ("node/process", &[]),
-    ("node/cluster", &["machine", "policy", "process", "proto", "store", "watched"]),
+    ("node/cluster", &["machine", "policy", "process", "proto", "store", "text", "watched"]),
     ("node/dns", &["policy", "process", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "policy", "process", "proto", "store", "watched"]),
     ("node/https", &["cluster", "machine", "policy", "process", "watched"]),
-    ("node/air", &["cluster", "machine", "media", "policy", "process", "proto", "store", "watched"]),
-    ("node", &["air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "watched"]),
-    ("node/send", &["machine", "media", "policy", "process"]),
-    ("cli", &["proto", "send", "watched"]),
+    ("node/air", &["cluster", "machine", "media", "policy", "process", "proto", "store", "text", "watched"]),
+    ("node", &["air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "text", "watched"]),
+    ("node/send", &["machine", "media", "policy", "process", "text"]),
+    ("cli", &["proto", "send", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

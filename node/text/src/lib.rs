@@ -1,0 +1,13 @@
+//! Handling of text that comes from users, shared by the daemon and `radioctl`.
+//!
+//! - [`Title`] is a cleaned, bounded song title. Every input constructs one and every output takes one.
+//! - [`redact`] removes secrets from URLs, messages and JSON before they are shown or logged.
+//! - [`sanitize`] makes text safe to print on a terminal or in a log.
+//! - [`shell`] quotes the arguments of commands that people copy.
+
+pub mod redact;
+pub mod sanitize;
+pub mod shell;
+mod title;
+
+pub use title::Title;

@@ -1,0 +1,149 @@
+//! The title of the song that is playing.
+
+use std::{fmt, sync::Arc};
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+use crate::sanitize::{is_control_or_separator, is_unsafe};
+
+#[cfg(test)]
+mod tests;
+
+/// Separates the text from the URL in the encoded form (ASCII's unit separator).
+const SEPARATOR: char = '\u{1f}';
+/// Replaces a quote that a player would take for the start or end of an ICY field.
+const APOSTROPHE: char = '\u{2019}';
+
+/// A song title with an optional URL (ICY's `StreamUrl`). Cheap to clone.
+///
+/// Every constructor cleans its input, including deserialization. The text and the URL have no control or bidirectional
+/// characters, contain neither `';` nor `='`, and are at most [`Title::MAX_BYTES`] long each.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Title(Arc<str>);
+
+impl Title {
+    /// The limit for the text and for the URL. Both fit into one ICY block of 4,080 bytes, and the percent-encoded text fits
+    /// into the 4,096 bytes that Icecast reads of a request.
+    pub const MAX_BYTES: usize = 1_024;
+
+    /// Cleans a title. A text that is too long is truncated; a URL that is too long is dropped.
+    #[must_use]
+    pub fn new(text: &str, url: &str) -> Self {
+        let (text, url) = (clean_text(text), clean_url(url));
+        Self(if url.is_empty() { text } else { format!("{text}{SEPARATOR}{url}") }.into())
+    }
+
+    /// Reads the form of [`Title::encoded`]. It is cleaned again, because senders and older nodes may not have done so.
+    #[must_use]
+    pub fn decode(encoded: &[u8]) -> Self {
+        let encoded = String::from_utf8_lossy(encoded);
+        let (text, url) = split(&encoded);
+        Self::new(text, url)
+    }
+
+    /// The form in frames, between nodes and in hand-over state: the text, then U+001F and the URL if there is one.
+    #[must_use]
+    pub fn encoded(&self) -> &str {
+        &self.0
+    }
+
+    /// What players show.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        split(&self.0).0
+    }
+
+    /// A web page or cover image; empty if there is none.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        split(&self.0).1
+    }
+
+    /// The same title with only its text.
+    #[must_use]
+    pub fn without_url(&self) -> Self {
+        if self.url().is_empty() { self.clone() } else { Self(self.text().into()) }
+    }
+
+    /// Whether it has neither text nor URL.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+fn split(encoded: &str) -> (&str, &str) {
+    encoded.split_once(SEPARATOR).unwrap_or((encoded, ""))
+}
+
+/// Line breaks and other control characters become one space; bidirectional controls are removed.
+fn clean_text(text: &str) -> String {
+    let mut clean = String::new();
+    for c in text.chars() {
+        let c = match c {
+            c if is_control_or_separator(c) && !clean.ends_with(' ') => ' ',
+            c if is_unsafe(c) => continue,
+            '\'' if clean.ends_with('=') => APOSTROPHE,
+            ';' if clean.ends_with('\'') => {
+                clean.pop();
+                if clean.len() + APOSTROPHE.len_utf8() > Title::MAX_BYTES {
+                    break;
+                }
+                clean.push(APOSTROPHE);
+                ';'
+            }
+            c => c,
+        };
+        if clean.len() + c.len_utf8() > Title::MAX_BYTES {
+            break;
+        }
+        if !(clean.is_empty() && c.is_whitespace()) {
+            clean.push(c);
+        }
+    }
+    clean.truncate(clean.trim_end().len());
+    clean
+}
+
+fn clean_url(url: &str) -> String {
+    let clean = url.replace(is_unsafe, "").trim().replace('\'', "%27");
+    if clean.len() > Title::MAX_BYTES { String::new() } else { clean }
+}
+
+/// A title without a URL.
+impl From<&str> for Title {
+    fn from(text: &str) -> Self {
+        Self::new(text, "")
+    }
+}
+
+impl Serialize for Title {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.encoded())
+    }
+}
+
+/// Accepts strings and bytes: the hand-over state of earlier releases has both.
+impl<'de> Deserialize<'de> for Title {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_str(TitleVisitor)
+    }
+}
+
+struct TitleVisitor;
+
+impl de::Visitor<'_> for TitleVisitor {
+    type Value = Title;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a title")
+    }
+
+    fn visit_str<E: de::Error>(self, encoded: &str) -> Result<Title, E> {
+        self.visit_bytes(encoded.as_bytes())
+    }
+
+    fn visit_bytes<E: de::Error>(self, encoded: &[u8]) -> Result<Title, E> {
+        Ok(Title::decode(encoded))
+    }
+}

@@ -1,0 +1,51 @@
+use proptest::prelude::*;
+
+use super::*;
+
+#[test]
+fn text_is_cleaned() {
+    for (given, clean) in [
+        ("Guns N' Roses - Don't  Cry", "Guns N' Roses - Don't  Cry"),
+        (" a\r\nb\u{2028}c\u{9b}\0", "a b c"),
+        ("a\u{202e}b\u{2066}", "ab"),
+        ("Rockin';StreamUrl='x", "Rockin’;StreamUrl=’x"),
+        ("a'\u{202e};b=\u{feff}'", "a’;b=’"),
+        ("A\u{1f}http://a.test/", "A http://a.test/"),
+    ] {
+        assert_eq!(Title::from(given).encoded(), clean);
+    }
+}
+
+#[test]
+fn long_text_is_truncated_and_a_long_url_is_dropped() {
+    let title = Title::new(&"日".repeat(100_000), &"x".repeat(Title::MAX_BYTES + 1));
+    assert_eq!(title.encoded(), "日".repeat(341));
+    assert_eq!(Title::new("", "http://a.test/';\r\n").url(), "http://a.test/%27;");
+}
+
+#[test]
+fn strings_and_bytes_of_earlier_releases_are_cleaned_when_read() {
+    // MessagePack's fixstr and bin 8.
+    for stored in [&b"\xa7a';\x1b\x1f/b"[..], b"\xc4\x07a';\x1b\x1f/b"] {
+        let title: Title = rmp_serde::from_slice(stored).unwrap();
+        assert_eq!((title.text(), title.url()), ("a’;", "/b"));
+    }
+    assert_eq!(serde_json::from_str::<Title>(r#""a\nb""#).unwrap().text(), "a b");
+    assert_eq!(rmp_serde::to_vec(&Title::new("a", "/b")).unwrap(), b"\xa4a\x1f/b");
+}
+
+proptest! {
+    #[test]
+    fn every_title_is_clean_and_survives_encoding(
+        padding in 0usize..=1,
+        text in "[a日 ';=\\n\\x1f\u{202e}\u{3000}]{0,30}",
+        url in "[a ';=\\n\\x1f\u{202e}]{0,10}",
+    ) {
+        let title = Title::new(&("x".repeat(padding * (Title::MAX_BYTES - 8)) + &text), &url);
+        for part in [title.text(), title.url()] {
+            prop_assert!(part.len() <= Title::MAX_BYTES && !part.contains(is_unsafe));
+            prop_assert!(!part.contains("';") && !part.contains("='"));
+        }
+        prop_assert_eq!(Title::decode(title.encoded().as_bytes()), title);
+    }
+}
