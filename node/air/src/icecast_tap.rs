@@ -7,8 +7,9 @@ use std::{
 
 use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
-use autoradio_media::{Change, Container, FrameKind, Position, Title};
+use autoradio_media::{Change, Container, FrameKind, Position};
 use autoradio_policy::fallback;
+use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::{sync::watch, time::timeout};
 
@@ -99,7 +100,7 @@ impl LogTap {
         Some(Beginning {
             content_type,
             ice: ice.unwrap_or_default().into_iter().collect(),
-            title: title.map_or_else(String::new, |t| Title::text_of(&t)),
+            title: title.unwrap_or_default(),
         })
     }
 
@@ -121,7 +122,7 @@ impl LogTap {
                 audio.push(frame.data);
             } else if audio.is_empty() {
                 self.at = Some(frame.position);
-                return Some(Next::Title(Title::text_of(&frame.data)));
+                return Some(Next::Title(Title::decode(&frame.data)));
             } else {
                 // Sent with the next call, after the audio before it.
                 break;

@@ -33,7 +33,7 @@ fn look(ctx: &Context) {
     for (mount, claim) in &view.catalog.origins {
         let listeners = logs.of_mount(mount).iter().map(|(_, log)| u64::from(log.listeners)).sum();
         let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
-        shows.heard(mount, listeners, at_origin.map(|log| (log.epoch, log.title.as_str())));
+        shows.heard(mount, listeners, at_origin.map(|log| (log.epoch, &log.title)));
     }
     shows.retain(&ctx.raft.catalog());
 }

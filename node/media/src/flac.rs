@@ -7,6 +7,7 @@ mod splice;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use autoradio_text::Title;
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +40,7 @@ pub(crate) struct FlacParser {
     block_left: usize,
     /// How far the end of the frame at the buffer's start was looked for, and its checksum up to there.
     searched: (usize, u16),
-    title: Option<String>,
+    title: Option<Title>,
     skipped: u64,
 }
 
@@ -61,7 +62,7 @@ impl FlacParser {
         self.skipped
     }
 
-    pub(crate) fn take_title(&mut self) -> Option<String> {
+    pub(crate) fn take_title(&mut self) -> Option<Title> {
         self.title.take()
     }
 

@@ -22,7 +22,7 @@ pub enum FrameKind {
     Join,
     /// Audio at which no listener can start.
     Continue,
-    /// No audio: `data` is a new title in UTF-8, for ICY listeners and status pages.
+    /// No audio: `data` is a new title for ICY listeners and status pages. Read it with `Title::decode`.
     Title,
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -75,7 +76,7 @@ pub struct MountLog {
     /// The headers in force before the oldest frame.
     header: Option<Frame>,
     /// The title in force.
-    title: Option<Bytes>,
+    title: Option<Title>,
     newest: Option<Position>,
     /// Frames of older epochs are refused.
     fence: u64,
@@ -165,8 +166,8 @@ impl MountLog {
     }
 
     /// Sets the title in force before the oldest frame; one that the frames said is newer.
-    pub fn set_title(&mut self, title: Bytes) {
-        self.title.get_or_insert_with(|| own(&title));
+    pub fn set_title(&mut self, title: Title) {
+        self.title.get_or_insert(title);
     }
 
     /// Appends the next frame.
@@ -231,7 +232,7 @@ impl MountLog {
     fn push(&mut self, frame: Frame) {
         let frame = Frame { data: own(&frame.data), ..frame };
         if frame.kind == FrameKind::Title {
-            self.title = Some(frame.data.clone());
+            self.title = Some(Title::decode(&frame.data));
         }
         self.newest = Some(frame.position);
         if let Some(epoch) = self.epoch_mut(frame.position.epoch) {

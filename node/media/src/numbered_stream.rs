@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use autoradio_text::Title;
+
 use crate::{AudioCodec, FrameKind, LogError, MountLog, Position, Track, demux::Demuxer, mp4, track::Packet, webm};
 
 /// Frames of so many bytes make one piece.
@@ -20,8 +22,8 @@ pub struct Piece {
     pub start_flicks: u64,
     /// How long it plays, in flicks.
     pub duration_flicks: u64,
-    /// The title from its start on, as [`crate::Title::encode`] has it, where that is news.
-    pub title: Option<String>,
+    /// The title from its start on, where that is news.
+    pub title: Option<Title>,
     /// A segment for Media Source Extensions.
     pub data: Vec<u8>,
 }
@@ -35,7 +37,7 @@ pub struct PieceReader {
     /// The MIME types that the listener takes as packed audio; all else is put into MP4 or WebM.
     packed: Vec<String>,
     track: Option<Arc<Track>>,
-    title: Option<String>,
+    title: Option<Title>,
     time_flicks: u64,
     count: u64,
 }
@@ -52,12 +54,11 @@ impl PieceReader {
         let demuxer = Demuxer::at(log, next.min(log.newest()?));
         let titles = log.frames().filter(|frame| frame.kind == FrameKind::Title);
         let title = match titles.clone().rfind(|title| title.position < next) {
-            Some(title) => Some(title.data.clone()),
+            Some(title) => Some(Title::decode(&title.data)),
             // The one in force is in a frame that is yet to be read.
             None if titles.count() > 0 => None,
             None => log.title(),
         };
-        let title = title.map(|title| String::from_utf8_lossy(&title).into_owned());
         Some(Self { next, demuxer, packed, track: None, title, time_flicks: 0, count: 0 })
     }
 
@@ -75,7 +76,7 @@ impl PieceReader {
                 break;
             }
             if frame.kind == FrameKind::Title {
-                self.title = Some(String::from_utf8_lossy(&frame.data).into_owned());
+                self.title = Some(Title::decode(&frame.data));
             }
             let packets = log.container(frame.position.epoch).and_then(|container| self.demuxer.push(container, frame));
             match (packets, &mut sound) {

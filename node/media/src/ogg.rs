@@ -11,6 +11,7 @@ pub(crate) mod tests;
 
 use std::collections::VecDeque;
 
+use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +41,7 @@ pub(crate) struct OggParser {
     state: State,
     /// Bytes of the chain's headers beyond their bound.
     left_out: usize,
-    title: Option<String>,
+    title: Option<Title>,
     title_changed: bool,
 }
 
@@ -255,9 +256,7 @@ impl OggParser {
         let (title, len) = (streams.iter().find_map(Stream::title), data.len());
         let data = match &streams[..] {
             _ if len <= HEADER_BYTES_MAX => Some(data.freeze()),
-            [only] => {
-                only.retitled(title.as_deref().unwrap_or_default(), only.serial).map(|pages| pages.concat().into())
-            }
+            [only] => only.retitled(&title.clone().unwrap_or_default(), only.serial).map(|pages| pages.concat().into()),
             _ => None,
         };
         let Some(data) = data else {
@@ -284,12 +283,12 @@ impl OggParser {
     }
 
     /// The title in the comment header of the chain in force.
-    pub(crate) fn title(&self) -> Option<String> {
+    pub(crate) fn title(&self) -> Option<Title> {
         self.title.clone()
     }
 
     /// The title, where it is another one than when it was last asked for.
-    pub(crate) fn take_title(&mut self) -> Option<String> {
+    pub(crate) fn take_title(&mut self) -> Option<Title> {
         std::mem::take(&mut self.title_changed).then(|| self.title()).flatten()
     }
 }

@@ -11,6 +11,7 @@ mod tests;
 
 use std::collections::VecDeque;
 
+use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +19,6 @@ use crate::{
     Cut, Frame, FrameKind, MountLog,
     ogg::{Page, Stream, pages, streams},
     splice::Joint,
-    text::on_one_line,
 };
 
 use logical_stream::Lane;
@@ -40,9 +40,9 @@ pub(crate) struct OggSplice {
     #[serde(default)]
     has_ended: bool,
     /// The title that listeners have in the chain in force.
-    title: String,
+    title: Title,
     /// One that came from outside, until the next place where a chain can begin.
-    next_title: Option<String>,
+    next_title: Option<Title>,
 }
 
 impl OggSplice {
@@ -78,19 +78,24 @@ impl OggSplice {
             used: VecDeque::new(),
             titles: false,
             has_ended: false,
-            title: String::new(),
+            title: Title::default(),
             next_title: None,
         }
     }
 
     /// Has a chain with this title begin, unless the one in force says it by then.
-    pub(crate) fn set_title(&mut self, title: &str) {
-        self.next_title = Some(on_one_line(title));
+    pub(crate) fn set_title(&mut self, title: &Title) {
+        self.next_title = Some(title.without_url());
     }
 
     /// The end of the chain in force and the headers of that one, if it is due.
     fn retitle(&mut self) -> Option<Vec<Cut>> {
         let title = self.next_title.take().filter(|title| *title != self.title)?;
+        self.begin_chain(title)
+    }
+
+    /// Ends the chain in force and begins one whose only comment is this title.
+    fn begin_chain(&mut self, title: Title) -> Option<Vec<Cut>> {
         let sounds: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
         let [only] = sounds[..] else { return None };
         let serial = self.fresh(self.lanes[only].serial_out);
@@ -155,6 +160,7 @@ impl OggSplice {
         let from_zero = end.is_some() || std::mem::take(&mut self.has_ended);
         self.lanes.clear();
         self.title = new.iter().find_map(Stream::title).unwrap_or_default();
+        let is_unsafe = self.titles && new.iter().any(Stream::has_unsafe_title);
         for stream in new {
             let serial = self.fresh(stream.serial);
             self.remember(serial);
@@ -162,7 +168,8 @@ impl OggSplice {
         }
         self.lanes.iter_mut().filter(|_| from_zero).for_each(Lane::restart_time);
         // Players stumble over a chain without sound: a title that is waiting takes the place of these headers' comments.
-        let header = self.retitle().unwrap_or_else(|| vec![Cut { data: self.rewrite_header(cut.data), ..cut }]);
+        let retitled = self.retitle().or_else(|| if is_unsafe { self.begin_chain(self.title.clone()) } else { None });
+        let header = retitled.unwrap_or_else(|| vec![Cut { data: self.rewrite_header(cut.data), ..cut }]);
         end.into_iter().chain(header).collect()
     }
 

@@ -1,5 +1,6 @@
 //! From a source's bytes to frames.
 
+use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -106,7 +107,7 @@ impl Parser {
     }
 
     /// The title that the stream itself carries, when it has changed.
-    pub fn take_title(&mut self) -> Option<String> {
+    pub fn take_title(&mut self) -> Option<Title> {
         match &mut self.0 {
             Inner::Ogg(parser) => parser.take_title(),
             Inner::Flac(parser) => parser.take_title(),

@@ -3,6 +3,7 @@
 //! A message is its kind (1 byte), how far the sender has come with it (8), how long it plays in microseconds (4), its length (4), and
 //! so many bytes; all in network order.
 
+use autoradio_text::Title;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::{Cut, FrameKind};
@@ -16,8 +17,8 @@ const DATA_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub enum Piece {
     /// A frame.
     Cut(Cut),
-    /// A title, as [`crate::Title::encode`] makes it.
-    Title(String),
+    /// A title.
+    Title(Title),
     /// Nothing follows.
     End,
 }
@@ -55,7 +56,7 @@ impl Piece {
     pub(crate) fn data(&self) -> &[u8] {
         match self {
             Self::Cut(cut) => &cut.data,
-            Self::Title(title) => title.as_bytes(),
+            Self::Title(title) => title.encoded().as_bytes(),
             Self::End => &[],
         }
     }
@@ -97,7 +98,7 @@ impl Numbered {
             0 => Piece::Cut(Cut { kind: FrameKind::Header, duration_us, data }),
             1 => Piece::Cut(Cut { kind: FrameKind::Join, duration_us, data }),
             2 => Piece::Cut(Cut { kind: FrameKind::Continue, duration_us, data }),
-            3 => Piece::Title(String::from_utf8_lossy(&data).into_owned()),
+            3 => Piece::Title(Title::decode(&data)),
             4 => Piece::End,
             other => return Err(NumberedError::Kind(other)),
         };

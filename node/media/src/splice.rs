@@ -4,14 +4,12 @@
 //! header is left out and what counts on (Ogg's serial, page sequence, granule position, CRC; WebM's time codes) runs
 //! on from the last frame; where it is not, a new chain begins (measured: players bear it, `docs/design.md`).
 
+use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Container, Cut, Frame, FrameKind, MountLog, Position, Title,
-    flac::FlacSplice,
-    ogg_splice::OggSplice,
-    text::{TITLE_BYTES_MAX, start_of},
+    Container, Cut, Frame, FrameKind, MountLog, Position, flac::FlacSplice, ogg_splice::OggSplice,
     webm_splice::WebmSplice,
 };
 
@@ -97,16 +95,16 @@ impl Splicer {
     }
 
     /// A title as the next frame. In Ogg a chain with it follows, since players look for it nowhere else.
-    pub fn title(&mut self, title: &str) -> Frame {
+    pub fn title(&mut self, title: &Title) -> Frame {
         if let Codec::Ogg(splice) = &mut self.codec {
-            splice.set_title(Title::decode(title).text);
+            splice.set_title(title);
         }
         self.title_without_chain(title)
     }
 
     /// A title as the next frame, and nothing that a decoder would notice.
-    pub fn title_without_chain(&mut self, title: &str) -> Frame {
-        self.number(FrameKind::Title, 0, Bytes::copy_from_slice(start_of(title, TITLE_BYTES_MAX).as_bytes()))
+    pub fn title_without_chain(&mut self, title: &Title) -> Frame {
+        self.number(FrameKind::Title, 0, Bytes::copy_from_slice(title.encoded().as_bytes()))
     }
 
     /// How the epoch joins what was before; `None` until its first frame or header has come.

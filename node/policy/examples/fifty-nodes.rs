@@ -35,7 +35,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
         bitrate_bits_per_s: 128_000,
         codec: "mp3 44100 Hz stereo".into(),
         content_type: "audio/mpeg".into(),
-        title: format!("An artist with a name - a title of some length ({n})"),
+        title: format!("An artist with a name - a title of some length ({n})").as_str().into(),
     }
 }
 

@@ -5,6 +5,7 @@ mod announcer;
 mod tests;
 
 use autoradio_machine::Topic;
+use autoradio_text::Title;
 use serde::Serialize;
 
 pub use announcer::Announcer;
@@ -31,7 +32,7 @@ pub struct Details {
     pub mount: Option<String>,
     /// Its new title.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub title: Option<String>,
+    pub title: Option<Title>,
     /// Where the source or the listener comes from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,

@@ -24,7 +24,7 @@ pub fn view() -> ClusterView {
                 listeners: 5,
                 codec: "ogg vorbis".into(),
                 content_type: String::new(),
-                title: format!("as host{id} has it"),
+                title: format!("as host{id} has it").as_str().into(),
                 bitrate_bits_per_s: 128_000,
             };
             load.mounts.insert(name.clone(), log);

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::MountName;
+use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::{Load, MountLoad};
@@ -41,7 +42,7 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     content_type: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    title: Option<String>,
+    title: Option<Title>,
 }
 
 fn new<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
@@ -136,7 +137,7 @@ mod tests {
     fn log() -> impl Strategy<Value = MountLoad> {
         let numbers = (0..3_u64, 0..3_u64, any::<bool>(), 0..3_u32, 0..3_u64);
         (numbers, "[ab]?", "[ab]?").prop_map(|((epoch, seq, live, listeners, bitrate_bits_per_s), codec, title)| {
-            let content_type = title.clone();
+            let (content_type, title) = (title.clone(), title.as_str().into());
             MountLoad { epoch, seq, live, listeners, bitrate_bits_per_s, codec, content_type, title }
         })
     }

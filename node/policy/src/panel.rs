@@ -63,7 +63,7 @@ impl<'a> Station<'a> {
     /// The title now; empty off the air.
     #[must_use]
     pub fn title(&self) -> &str {
-        self.origin.map_or("", |_| &self.status.title)
+        self.origin.map_or("", |_| self.status.title.text())
     }
 
     /// Why its listeners cannot go on with another mount, if that is so.

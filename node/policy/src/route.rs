@@ -1,16 +1,12 @@
 //! What a request is for.
 
 use autoradio_machine::{MountName, is_built_in_path};
+use autoradio_text::Title;
 
-use crate::{
-    head::{RequestHead, bounded_text},
-    hls,
-};
+use crate::{head::RequestHead, hls};
 
 /// The longest mount name, in bytes (as the store's validation has it).
 const MAX_MOUNT_BYTES: usize = 255;
-/// The longest title that is taken, in bytes: ICY metadata blocks hold 4,080.
-pub const MAX_TITLE_BYTES: usize = 1024;
 /// Where mounts are served without ever a redirect.
 pub const STREAM_PREFIX: &str = "/_stream";
 
@@ -23,15 +19,6 @@ pub enum PlaylistKind {
     Pls,
     /// `.xspf`
     Xspf,
-}
-
-/// A title from outside. Both texts are without control characters, and at most [`MAX_TITLE_BYTES`] long.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NewTitle {
-    /// `song`, or `artist - title`.
-    pub text: String,
-    /// A page or a cover; empty for none.
-    pub url: String,
 }
 
 /// What a request is for.
@@ -71,7 +58,7 @@ pub enum Route {
         /// The mount.
         mount: MountName,
         /// `None` where the request has neither `song` nor `title`: that changes nothing.
-        title: Option<NewTitle>,
+        title: Option<Title>,
         /// The password of `pass=` (Shoutcast's `/admin.cgi`), where there is one.
         password: Option<String>,
     },
@@ -171,8 +158,7 @@ fn metadata(head: &RequestHead) -> Route {
         (None, Some(artist), Some(title)) => format!("{artist} - {title}"),
         (None, one, other) => one.or(other).unwrap_or_default().to_owned(),
     };
-    let url = named("url").filter(|url| url.len() <= MAX_TITLE_BYTES).unwrap_or_default();
-    let title = NewTitle { text: bounded_text(&title, MAX_TITLE_BYTES), url: bounded_text(url, MAX_TITLE_BYTES) };
+    let title = Title::new(&title, named("url").unwrap_or_default());
     let title = head.parameter("song").or(head.parameter("title")).map(|_| title);
     Route::Metadata { mount, title, password: head.parameter("pass").map(str::to_owned) }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_machine::{Mount, MountName, NodeId, hex_id};
+use autoradio_text::Title;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -110,7 +111,7 @@ pub struct MountStatus {
     /// Listeners on all nodes.
     pub listeners: u64,
     /// The title now.
-    pub title: String,
+    pub title: Title,
     /// Why its last source was refused, if that was lately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
@@ -288,7 +289,7 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
     put("server_name", said("name").or_else(|| mount.title.clone()));
     put("server_type", status.content_type.clone());
     put("server_url", said("url").or_else(|| mount.url.clone()));
-    put("title", Some(status.title.clone()).filter(|t| !t.is_empty()));
+    put("title", Some(status.title.text().to_owned()).filter(|t| !t.is_empty()));
     out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
     out.insert("bitrate".into(), json!(status.bitrate_bits_per_s.saturating_add(500) / 1000));
     out.insert("listeners".into(), json!(status.listeners));

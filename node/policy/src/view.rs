@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{Catalog, MountName, NodeId};
+use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -130,6 +131,6 @@ pub struct MountLoad {
     pub codec: String,
     /// The MIME type of what comes, which may be another than the source announced; empty: an earlier version.
     pub content_type: String,
-    /// The title now.
-    pub title: String,
+    /// The title now, without its URL.
+    pub title: Title,
 }

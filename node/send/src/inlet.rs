@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use autoradio_media::{
-    Piece, Title,
+    Piece,
     icy::{IcyExtractor, Part},
 };
 use autoradio_policy::{
@@ -11,7 +11,7 @@ use autoradio_policy::{
     head::{HeadResult, RequestHead, parse_head},
     relay::title_of,
     response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
-    route::{NewTitle, Route, route_among},
+    route::{Route, route_among},
     takeover::SOURCE_STALLED_MS,
 };
 use autoradio_process::date;
@@ -70,10 +70,6 @@ pub(crate) async fn serve(
     }
 }
 
-fn title(title: &NewTitle) -> Event {
-    Event::Piece(Piece::Title(Title { text: &title.text, url: &title.url }.encode()))
-}
-
 impl Inlet<'_> {
     async fn serve(&self, mut stream: TcpStream) {
         let answer = match timeout(LIMIT, read_head(&mut stream)).await {
@@ -103,7 +99,7 @@ impl Inlet<'_> {
             Route::Metadata { mount, title: new, password } if mount == *own => {
                 self.check(head, password).await?;
                 if let Some(new) = new {
-                    tell(self.events, title(&new)).await;
+                    tell(self.events, Event::Piece(Piece::Title(new))).await;
                 }
                 Ok(metadata(METADATA_TAKEN, &date::now()))
             }
@@ -154,7 +150,8 @@ impl Inlet<'_> {
                         Part::Sound(sound) => feed.push(&sound).await?,
                         Part::Block(block) => {
                             if let Some(new) = title_of(&block, None).filter(|new| said.as_ref() != Some(new)) {
-                                tell(self.events, title(said.insert(new))).await;
+                                said = Some(new.clone());
+                                tell(self.events, Event::Piece(Piece::Title(new))).await;
                             }
                         }
                     }

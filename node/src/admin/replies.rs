@@ -106,7 +106,7 @@ pub(super) fn mount(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount
         content_type: claim.map(|claim| logs.content_type(name, claim).to_owned()).unwrap_or_default(),
         bitrate_bits_per_s: at_origin.bitrate_bits_per_s,
         listeners: held().map(|(_, log)| log.listeners).fold(0, u32::saturating_add),
-        title: at_origin.title,
+        title: at_origin.title.text().to_owned(),
         source: source.map(|origin| origin.source.clone()).unwrap_or_default(),
         user_agent: source.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         dj: source.map(|origin| origin.dj.clone()).unwrap_or_default(),

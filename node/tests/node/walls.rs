@@ -23,8 +23,14 @@ const WALLS: [(&str, &[&str]); 19] = [
     ("node/etcd", &["bolt", "cluster", "machine", "policy", "process", "proto", "store", "watched"]),
     ("node/https", &["cluster", "machine", "policy", "process", "watched"]),
     ("node/air", &["cluster", "machine", "media", "policy", "process", "proto", "store", "text", "watched"]),
-    ("node", &["air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "text", "watched"]),
-    ("node/send", &["machine", "media", "policy", "process", "text"]),
+    (
+        "node",
+        &[
+            "air", "cluster", "dns", "etcd", "https", "machine", "policy", "process", "proto", "store", "text",
+            "watched",
+        ],
+    ),
+    ("node/send", &["machine", "media", "policy", "process"]),
     ("cli", &["proto", "send", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),

@@ -48,7 +48,8 @@ pub fn json(text: &str) -> String {
 mod tests {
     use super::*;
 
-    const UNSAFE: &str = "\0\t\r\u{1b}\u{7f}\u{85}\u{9b}\u{61c}\u{200e}\u{200f}\u{2028}\u{2029}\u{202a}\u{202e}\u{2066}\u{2069}\u{feff}";
+    const UNSAFE: &str =
+        "\0\t\r\u{1b}\u{7f}\u{85}\u{9b}\u{61c}\u{200e}\u{200f}\u{2028}\u{2029}\u{202a}\u{202e}\u{2066}\u{2069}\u{feff}";
 
     #[test]
     fn control_and_bidirectional_characters_are_replaced() {

@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn a_shell_reads_back_exactly_one_argument() {
-        let plain = ["", "~", "a b", "/it's", "/$(echo x)", "/`echo x`", "/a;b&c|d", "/*", "/{a,b}", "/!!", "\\\"", "#"];
+        let plain =
+            ["", "~", "a b", "/it's", "/$(echo x)", "/`echo x`", "/a;b&c|d", "/*", "/{a,b}", "/!!", "\\\"", "#"];
         for text in plain.into_iter().chain(["/é", "/a\u{202e}'b", "\u{1b}[2J\t\u{9b}"]) {
             let word = quote(text);
             assert_eq!(sanitize::line(&word), word);

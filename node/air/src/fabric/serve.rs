@@ -9,11 +9,14 @@ use autoradio_proto::peer::{
     FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
     SubscribeRequest, listeners_request::Action,
 };
+use autoradio_text::Title;
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
-use super::wire::{mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, to_wire};
+use super::wire::{
+    mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, title_to_wire, to_wire,
+};
 use crate::{context::Context, hls, onair::LiveMount};
 
 /// Frames sent at once; a subscriber that resumes far back gets several of these.
@@ -99,7 +102,7 @@ impl FabricService for Fabric {
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
         let live = self.live(&request.mount)?;
-        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(&request.title)) })
+        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
     }
 }
 
@@ -159,7 +162,7 @@ fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
                 header: header.map(to_wire),
                 content_type: start.as_ref().map_or_else(String::new, |s| s.content_type.clone()),
                 continues: start.and_then(|s| s.continues).map(position_to_wire),
-                title: (first && batches.is_empty()).then(|| log.title()).flatten(),
+                title: (first && batches.is_empty()).then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
                 frames: Vec::new(),
                 progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
                 marks: Vec::new(),

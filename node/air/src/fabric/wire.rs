@@ -2,6 +2,8 @@
 
 use autoradio_media::{Frame, FrameKind, Position, Progress, hls::SegmentMark};
 use autoradio_proto::peer;
+use autoradio_text::Title;
+use bytes::Bytes;
 
 /// A frame for the wire.
 pub(super) fn to_wire(frame: Frame) -> peer::Frame {
@@ -56,12 +58,18 @@ pub(super) fn position_from_wire(position: peer::Position) -> Position {
     Position { epoch: position.epoch, seq: position.seq }
 }
 
+pub(super) fn title_to_wire(title: &Title) -> Bytes {
+    Bytes::copy_from_slice(title.encoded().as_bytes())
+}
+
 pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
     let SegmentMark { number, frame, packet, start_flicks, discontinuity, title } = mark;
+    let title = title_to_wire(&title);
     peer::SegmentMark { number, frame: Some(position_to_wire(frame)), packet, start_flicks, discontinuity, title }
 }
 
 pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
     let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title } = mark;
+    let title = Title::decode(&title);
     Some(SegmentMark { number, frame: position_from_wire(frame?), packet, start_flicks, discontinuity, title })
 }

@@ -9,6 +9,7 @@ use autoradio_policy::{
     response_heads::Refuse,
 };
 use autoradio_process::backoff::jittered;
+use autoradio_text::Title;
 use autoradio_watched::News;
 use tokio::{
     sync::mpsc,
@@ -194,7 +195,7 @@ fn take(writer: &mut Writer, pieces: Vec<Piece>) {
     for piece in pieces {
         match piece {
             Piece::Cut(cut) => writer.push([cut]),
-            Piece::Title(title) => writer.title(&title),
+            Piece::Title(title) => writer.title(&Title::decode(title.as_bytes())),
         }
     }
 }

@@ -8,10 +8,10 @@ use autoradio_media::Container;
 use autoradio_policy::{
     panel,
     response_heads::{METADATA_TAKEN, Refuse, document, metadata},
-    route::NewTitle,
 };
 use autoradio_process::backoff::Backoff;
 use autoradio_proto::peer::SetTitleRequest;
+use autoradio_text::Title;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +20,6 @@ use super::{
     connection::{Front, Request},
     date,
 };
-use crate::origin::encode_title;
 
 /// It begins with Icecast's words.
 const NO_PLACE: &str =
@@ -56,7 +55,7 @@ pub(super) async fn serve(
     front: &Front,
     request: Request,
     mount: &MountName,
-    title: Option<NewTitle>,
+    title: Option<Title>,
     password: Option<&str>,
 ) -> Result<(), FrontError> {
     let Some(settings) = front.mount(mount).await else {
@@ -81,8 +80,8 @@ pub(super) async fn serve(
         Err(refuse) => return request.refuse(&refuse).await,
     };
     let Some(new) = title else { return request.answer(&metadata(METADATA_TAKEN, &date::now())).await };
-    tracing::info!(%mount, title = new.text, "new title");
-    take(front, mount, sender, encode_title(&new)).await;
+    tracing::info!(%mount, title = new.text(), "new title");
+    take(front, mount, sender, new).await;
     let answer = match has_no_place_for_titles(front, mount) {
         true => document(&date::now(), panel::XML, &panel::icecast::response(NO_PLACE, false), true),
         false => metadata(METADATA_TAKEN, &date::now()),
@@ -91,7 +90,7 @@ pub(super) async fn serve(
 }
 
 /// Sets a title now, or when its sender's source is on air.
-async fn take(front: &Front, mount: &MountName, dj: Option<String>, title: String) {
+async fn take(front: &Front, mount: &MountName, dj: Option<String>, title: Title) {
     let ctx = front.context();
     let replaced = front.titles().replace(mount, dj.as_deref(), &ctx.stop);
     let (over, mut catalogs) = (replaced.clone().drop_guard(), ctx.raft.watch_catalog());
@@ -101,7 +100,7 @@ async fn take(front: &Front, mount: &MountName, dj: Option<String>, title: Strin
     }
     if let (Some(false), Some(live), Some(dj)) = (is_his, ctx.on_air.get(mount), &dj) {
         // Another is on air, and this one may wait for its turn for hours.
-        live.keep_title(dj, &title);
+        live.keep_title(dj, title.clone());
     }
     let (front, mount) = (front.clone(), mount.clone());
     ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(SOURCE_LIMIT, async move {
@@ -133,9 +132,9 @@ fn has_no_place_for_titles(front: &Front, mount: &MountName) -> bool {
         || log.is_some_and(|log| log.codec.contains("theora"))
 }
 
-async fn set(front: &Front, mount: &MountName, title: &str) -> bool {
+async fn set(front: &Front, mount: &MountName, title: &Title) -> bool {
     let ctx = front.context();
-    if ctx.on_air.get(mount).is_some_and(|live| live.set_title(title)) {
+    if ctx.on_air.get(mount).is_some_and(|live| live.set_title(title.clone())) {
         return true;
     }
     let Some(origin) = ctx.raft.catalog().origins.get(mount).map(|claim| claim.origin.node) else { return false };
@@ -144,7 +143,7 @@ async fn set(front: &Front, mount: &MountName, title: &str) -> bool {
     }
     let asked = async {
         let mut client = ctx.peers.client_on(origin, Lane::Data).ok()?;
-        let request = SetTitleRequest { mount: mount.to_string(), title: title.to_owned() };
+        let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned() };
         Some(client.set_title(request).await.ok()?.into_inner().done)
     };
     timeout(ORIGIN_LIMIT, asked).await.ok().flatten().unwrap_or(false)

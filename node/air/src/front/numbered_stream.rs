@@ -4,10 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_media::{
-    FLICKS_PER_S, Position, Title, Track,
+    FLICKS_PER_S, Position, Track,
     numbered_stream::{Piece, PieceReader},
 };
 use autoradio_policy::response_heads::{Refuse, head_of_file};
+use autoradio_text::Title;
 use serde::Serialize;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -173,15 +174,15 @@ async fn send(
 }
 
 fn put(out: &mut Vec<u8>, piece: &Piece) {
-    let (seconds, title) = (|flicks| flicks as f64 / FLICKS_PER_S as f64, piece.title.as_deref().map(Title::decode));
+    let (seconds, title) = (|flicks| flicks as f64 / FLICKS_PER_S as f64, piece.title.as_ref());
     let head = Head {
         after: format!("{}.{}", piece.upto.epoch, piece.upto.seq),
         bytes: piece.data.len(),
         start_s: seconds(piece.start_flicks),
         duration_s: seconds(piece.duration_flicks),
         content_type: piece.content_type.as_deref(),
-        title: title.map(|title| title.text),
-        url: title.map(|title| title.url),
+        title: title.map(Title::text),
+        url: title.map(Title::url),
     };
     serde_json::to_writer(&mut *out, &head).expect("only texts and numbers are in it");
     out.push(b'\n');

@@ -7,6 +7,7 @@ use autoradio_policy::{
     forwarded::Client,
     sender_messages::{REPORT_EVERY_MS, Report, addresses},
 };
+use autoradio_text::Title;
 use autoradio_watched::Watched;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt},
@@ -29,7 +30,7 @@ pub(super) async fn run(
     (mount, client): (MountName, Client),
     mut stream: Transport,
     (mut pump, mut body): (Pump, Body),
-    (titles, reports): (mpsc::Receiver<String>, watch::Receiver<Report>),
+    (titles, reports): (mpsc::Receiver<Title>, watch::Receiver<Report>),
 ) -> Result<(), FrontError> {
     let counted = ctx.handover.stream();
     let (mut read, write) = tokio::io::split(&mut stream);

@@ -9,6 +9,7 @@ use autoradio_policy::{
     sender_messages::{SWITCHED, sender_of},
     takeover::{is_same_sender, may_return},
 };
+use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
 use tokio::{io::AsyncWriteExt, sync::mpsc, time::timeout};
@@ -111,7 +112,7 @@ pub(super) async fn resume(
     run(ctx, (mount, saved.from), stream, (pump, saved.body), titles).await
 }
 
-fn seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<String>) {
+fn seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<Title>) {
     let (told, titles) = mpsc::channel(TITLES_MAX);
     (Seat { priority, titles: told, stop: ctx.stop.child_token(), aside: CancellationToken::new() }, titles)
 }
@@ -122,7 +123,7 @@ async fn run(
     (mount, from): (MountName, SocketAddr),
     mut stream: Transport,
     (mut pump, mut body): (Pump, Body),
-    titles: mpsc::Receiver<String>,
+    titles: mpsc::Receiver<Title>,
 ) -> Result<(), FrontError> {
     let _counted = ctx.handover.stream();
     let ended = ctx.handover.frozen.run_until_cancelled(pump.run(&mut stream, &mut body, titles)).await;
@@ -157,7 +158,7 @@ async fn run(
 struct Admitted {
     live: Arc<LiveMount>,
     seat: Seat,
-    titles: mpsc::Receiver<String>,
+    titles: mpsc::Receiver<Title>,
     origin: Origin,
     login: Login,
     /// `None` while a source of a higher priority is on air.

@@ -8,6 +8,7 @@ use std::{
 
 use autoradio_policy::icecast_xml::Layout;
 use autoradio_process::backoff::jittered;
+use autoradio_text::Title;
 use bytes::Bytes;
 use prometheus_client::metrics::counter::Counter;
 use tokio::{
@@ -35,7 +36,7 @@ pub(crate) enum Next {
     /// Bytes to send, in order; about a second's worth at most.
     Audio(Vec<Bytes>),
     /// A new title. In its place for MP3 and AAC; Ogg and WebM carry their own.
-    Title(String),
+    Title(Title),
     /// A stream of another type or format begins: Icecast takes that in a new connection only.
     NewType,
     /// The mount was deleted, or had no frames for longer than its hold.
@@ -50,7 +51,7 @@ pub(crate) struct Beginning {
     /// What the source says of itself: `name`, `genre`, `bitrate`, …
     pub ice: Vec<(String, String)>,
     /// The title now.
-    pub title: String,
+    pub title: Title,
 }
 
 /// A reader of a mount's log.
@@ -131,7 +132,7 @@ async fn feed_once(mount: &str, tap: &mut impl Tap, target: &Target, beginning: 
     }
     target.connections.inc();
     let titled = request::takes_titles(&beginning.content_type);
-    if titled && !beginning.title.is_empty() {
+    if titled && !beginning.title.text().is_empty() {
         set_title(mount, target, &beginning.title).await;
     }
     let (mut reader, mut writer) = stream.split();
@@ -172,7 +173,7 @@ async fn read_head(stream: &mut TcpStream) -> Result<String, FeedError> {
 }
 
 /// A title that Icecast does not take is no reason to stop the music.
-async fn set_title(mount: &str, target: &Target, title: &str) {
+async fn set_title(mount: &str, target: &Target, title: &Title) {
     let ask = async {
         let _place = target.titles.acquire().await.map_err(std::io::Error::other)?;
         let mut stream = TcpStream::connect(target.address).await?;

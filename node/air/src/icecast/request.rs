@@ -3,6 +3,7 @@
 use std::{fmt::Write, net::SocketAddr};
 
 use autoradio_policy::head::basic_authorization;
+use autoradio_text::Title;
 
 use super::feed::Beginning;
 use crate::child::Password;
@@ -29,12 +30,12 @@ pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, begi
 }
 
 /// The head that sets a title. The admin password, since Icecast refuses the source's from another address.
-pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, title: &str) -> String {
+pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, title: &Title) -> String {
     format!(
         "GET /admin/metadata?mode=updinfo&charset=UTF-8&mount={}&song={} HTTP/1.0\r\nHost: {address}\r\n\
          Authorization: {}\r\n\r\n",
         encode(mount),
-        encode(tidy(title).trim()),
+        encode(title.text()),
         basic("admin", password),
     )
 }
@@ -113,7 +114,7 @@ mod tests {
                 ("a b".into(), "dropped".into()),
                 ("genre".into(), "x".repeat(10_000)),
             ],
-            title: String::new(),
+            title: Title::default(),
         };
         let head = source("/a b\r\n.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.source, &beginning);
         assert!(head.starts_with("SOURCE /a%20b%0D%0A.mp3 HTTP/1.0\r\n"), "{head}");
@@ -127,8 +128,16 @@ mod tests {
     #[test]
     fn a_title_is_a_query() {
         let secrets = Secrets::random().unwrap();
-        let head = metadata("/live.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.admin, "A & B = ü\r\n");
+        let head = metadata("/live.mp3", ([127, 0, 0, 1], 8000).into(), &secrets.admin, &"A & B = ü\r\n".into());
         assert!(head.contains("mount=%2Flive.mp3&song=A%20%26%20B%20%3D%20%C3%BC HTTP/1.0\r\n"), "{head}");
+    }
+
+    #[test]
+    fn the_longest_title_fits_into_a_request_that_icecast_reads() {
+        let (secrets, address) = (Secrets::random().unwrap(), "[1111:2222:3333:4444:5555:6666:7777:8888]:65535");
+        let (mount, title) = (format!("/_stream/{}", "é".repeat(127)), "é".repeat(Title::MAX_BYTES));
+        let head = metadata(&mount, address.parse().unwrap(), &secrets.admin, &title.as_str().into());
+        assert!((3 * Title::MAX_BYTES..4_096).contains(&head.len()), "{}", head.len());
     }
 
     #[test]

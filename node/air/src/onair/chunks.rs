@@ -5,6 +5,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_media::{Chain, Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position};
+use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +32,7 @@ pub struct Chunk {
     /// The MIME type that it belongs to.
     pub content_type: Arc<str>,
     /// The title at its end.
-    pub title: Option<Arc<str>>,
+    pub title: Option<Title>,
     /// What is another one from here on than before.
     pub change: Option<Change>,
     /// What a decoder is set up with at its end.
@@ -70,7 +71,7 @@ pub(super) struct Chunks {
     /// The log's frames up to here are in chunks.
     upto: Option<Position>,
     content_type: Option<Arc<str>>,
-    title: Option<Arc<str>>,
+    title: Option<Title>,
     chain: Chain,
     /// The bursts for those who join before the next chunk, by the seconds and bytes asked for.
     #[serde(skip)]
@@ -134,7 +135,7 @@ impl Chunks {
         let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());
         for frame in frames {
             if frame.kind == FrameKind::Title {
-                self.title = Some(String::from_utf8_lossy(&frame.data).into());
+                self.title = Some(Title::decode(&frame.data));
             } else {
                 bytes.extend_from_slice(&frame.data);
             }
@@ -177,7 +178,7 @@ impl Chunks {
         let start = (self.chain.at(log, point.first), first_header.map_or(bytes.len(), |header| header.data.len()));
         self.chain = start.0.at(log, upto);
         // A title that is in force counts for a listener that joins now, whenever it came.
-        self.title = log.title().map(|title| String::from_utf8_lossy(&title).into()).or(self.title.take());
+        self.title = log.title().or(self.title.take());
         for frame in frames.iter().filter(|f| f.kind != FrameKind::Title) {
             bytes.extend_from_slice(&frame.data);
         }

@@ -11,9 +11,10 @@ use std::{
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{
-    EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, Title, hls::SegmentMark,
+    EpochStart, Frame, LogError, LogLimits, MountLog, OneChain, Position, Progress, Splicer, hls::SegmentMark,
 };
 use autoradio_policy::MountLoad;
+use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -70,7 +71,7 @@ pub struct Seat {
     /// As in its claim.
     pub priority: i32,
     /// Titles from outside.
-    pub titles: mpsc::Sender<String>,
+    pub titles: mpsc::Sender<Title>,
     /// Ends its connection.
     pub stop: CancellationToken,
     /// Asks it to give way to another: it keeps its connection, and may be back.
@@ -115,7 +116,7 @@ pub struct LiveMount {
     source: Mutex<Option<Source>>,
     codec: Mutex<String>,
     /// Of sources that wait, by dj: as many as the mount has.
-    kept_titles: Mutex<BTreeMap<String, String>>,
+    kept_titles: Mutex<BTreeMap<String, Title>>,
     /// By which silence is counted.
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
@@ -207,7 +208,7 @@ impl LiveMount {
     pub fn prepare(&self, header: Option<Frame>, title: Option<Bytes>) -> Result<(), LogError> {
         let mut log = self.log.write().expect(UNPOISONED);
         if let Some(title) = title {
-            log.set_title(title);
+            log.set_title(Title::decode(&title));
         }
         let Some(header) = header else { return Ok(()) };
         match log.newest() {
@@ -312,12 +313,12 @@ impl LiveMount {
     }
 
     /// Keeps a title for a source that waits until the mount is free for it.
-    pub fn keep_title(&self, dj: &str, title: &str) {
-        self.kept_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title.to_owned());
+    pub fn keep_title(&self, dj: &str, title: Title) {
+        self.kept_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
     }
 
     /// The title that was kept for a source.
-    pub fn take_title(&self, dj: &str) -> Option<String> {
+    pub fn take_title(&self, dj: &str) -> Option<Title> {
         self.kept_titles.lock().expect(UNPOISONED).remove(dj)
     }
 
@@ -379,9 +380,9 @@ impl LiveMount {
 
     /// Sets the title through the source that is connected here; false if there is none.
     #[must_use]
-    pub fn set_title(&self, title: &str) -> bool {
+    pub fn set_title(&self, title: Title) -> bool {
         let source = self.source.lock().expect(UNPOISONED);
-        source.as_ref().is_some_and(|s| s.seat.titles.try_send(title.to_owned()).is_ok())
+        source.as_ref().is_some_and(|s| s.seat.titles.try_send(title).is_ok())
     }
 
     /// Ends the connection of the source that is here, if there is one.
@@ -409,7 +410,7 @@ impl LiveMount {
             bitrate_bits_per_s: bitrate,
             codec: self.codec(),
             content_type,
-            title: title.map_or_else(String::new, |title| Title::text_of(&title)),
+            title: title.map(|title| title.without_url()).unwrap_or_default(),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName, Origin};
+use autoradio_text::Title;
 use tracing_mutex::stdsync::Mutex;
 
 /// How long the status says why a source was refused: time enough to go and look.
@@ -24,7 +25,7 @@ struct Show {
     encoder: (String, String, Option<String>),
     /// Whether it is known that another one was before.
     follows_another: bool,
-    title: Option<String>,
+    title: Option<Title>,
     listener_peak: u64,
     /// Why a source was refused, and when.
     refused: Option<(String, Instant)>,
@@ -55,11 +56,11 @@ impl Shows {
     }
 
     /// Takes in how many listen, and the title of an epoch whose frames come in.
-    pub(crate) fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &str)>) {
+    pub(crate) fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
         self.with(mount, |show| {
             show.listener_peak = show.listener_peak.max(listeners);
             if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
-                show.title = Some(title.to_owned());
+                show.title = Some(title.clone());
                 show.refused = None;
             }
         });
@@ -67,10 +68,10 @@ impl Shows {
 
     /// The title that the source which claimed last begins with, after frames of `logged`, which may be those of a fallback; `None`
     /// where the log's stays.
-    pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<String> {
+    pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
         self.with(mount, |show| match show.epochs.0 {
             before if before == logged => None,
-            _ => show.title.clone().or(show.follows_another.then(String::new)),
+            _ => show.title.clone().or(show.follows_another.then(Title::default)),
         })
     }
 
@@ -113,9 +114,9 @@ mod tests {
             shows.first_title(&mount, logged)
         };
         assert_eq!(begins(2, "butt", 1), None, "a node that has just started does not know whose it is");
-        shows.heard(&mount, 1, Some((2, "Own")));
+        shows.heard(&mount, 1, Some((2, &"Own".into())));
         assert_eq!(begins(3, "butt", 2), None);
-        assert_eq!(begins(5, "butt", 4).as_deref(), Some("Own"), "after a fallback");
-        assert_eq!(begins(6, "Mixxx", 5).as_deref(), Some(""));
+        assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
+        assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
     }
 }

@@ -14,6 +14,6 @@ mod writer;
 pub(crate) use body::Body;
 pub(crate) use claim::{Claims, Held, claim, release, sweep};
 pub(crate) use error::BodyError;
-pub(crate) use pump::{Ended, Login, Pump, SavedPump, encode_title, source_timeout};
+pub(crate) use pump::{Ended, Login, Pump, SavedPump, source_timeout};
 pub(crate) use source_slot::seize;
 pub(crate) use writer::{Standing, Writer};

@@ -6,6 +6,7 @@ use autoradio_machine::{Catalog, Origin};
 use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, PlayTime, Unplayable, icy::IcyExtractor};
 use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
 use autoradio_process::pace::Pace;
+use autoradio_text::Title;
 use autoradio_watched::News;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,6 @@ use limits::Junk;
 pub(crate) use limits::source_timeout;
 pub(crate) use saved::SavedPump;
 use sender_frames::Numbering;
-pub(crate) use titles::encode_title;
 
 /// While a source is not read, since it is ahead of time, it is so often noted that it lives.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -75,7 +75,7 @@ pub(crate) struct Pump {
     parser: Option<Parser>,
     /// The newest headers, and the title: what it comes back with.
     header: Option<Cut>,
-    title: Option<String>,
+    title: Option<Title>,
     /// Whether the next frame must be one that a listener can start at.
     joins: bool,
     /// What of its beginning was heard already, where it goes on by content; and since when something comes.
@@ -170,7 +170,7 @@ impl Pump {
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
         body: &mut Body,
-        mut titles: mpsc::Receiver<String>,
+        mut titles: mpsc::Receiver<Title>,
     ) -> Ended {
         let raft = self.claims.context().raft.clone();
         let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());

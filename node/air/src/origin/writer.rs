@@ -6,6 +6,7 @@ use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
 use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
+use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Claims, Held, claim, timeline};
@@ -48,7 +49,7 @@ pub(crate) struct Writer {
     /// From its first frame on.
     segmenter: Option<Segmenter>,
     /// One that came before the first frame.
-    first_title: Option<String>,
+    first_title: Option<Title>,
     joint_told: bool,
     count: Option<Count>,
 }
@@ -133,7 +134,7 @@ impl Writer {
         self.tell_joint();
     }
 
-    pub(crate) fn title(&mut self, title: &str) {
+    pub(crate) fn title(&mut self, title: &Title) {
         match &mut self.splicer {
             Some(splicer) => {
                 // A fallback is to come and go unnoticed, and VLC pauses where an Ogg chain begins.
@@ -141,7 +142,7 @@ impl Writer {
                     if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
                 self.put(vec![frame]);
             }
-            None => self.first_title = Some(title.to_owned()),
+            None => self.first_title = Some(title.clone()),
         }
     }
 

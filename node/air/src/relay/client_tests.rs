@@ -64,7 +64,7 @@ async fn a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_tak
     assert_eq!((fetch.station.content_type.as_str(), fetch.station.ice["name"].as_str()), ("audio/mpeg", "X"));
     assert_eq!(fetch.station.url, format!("http://{here}/live"));
     assert_eq!(heard(&mut fetch).await, b"abcdef");
-    assert_eq!(fetch.titles.recv().await.as_deref(), Some("a"));
+    assert_eq!(fetch.titles.recv().await, Some("a".into()));
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use std::{
 
 use autoradio_media::icy::{IcyExtractor, Part};
 use autoradio_policy::relay::{Listed, is_playlist, shown, title_of};
+use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::{
     io::{AsyncWriteExt, DuplexStream, duplex},
@@ -21,7 +22,6 @@ use super::{
     error::FetchError,
     hls::Hls,
 };
-use crate::origin::encode_title;
 
 /// URLs that are asked for one stream: a playlist, one in it, and some that do not answer.
 const STEPS_MAX: usize = 10;
@@ -66,9 +66,9 @@ impl Station {
 pub(super) struct Fetch {
     pub(super) station: Station,
     pub(super) bytes: DuplexStream,
-    pub(super) titles: mpsc::Receiver<String>,
+    pub(super) titles: mpsc::Receiver<Title>,
     /// For titles from outside, as any source has them.
-    pub(super) told: mpsc::Sender<String>,
+    pub(super) told: mpsc::Sender<Title>,
     /// Hands on what comes for as long as this lives.
     pub(super) copying: AbortOnDropHandle<()>,
 }
@@ -142,7 +142,7 @@ async fn step(client: &Client, tasks: &TaskTracker, url: &Url, goes_on: bool) ->
 /// Where the sound and its titles go.
 pub(super) struct Outlet {
     pipe: DuplexStream,
-    told: mpsc::Sender<String>,
+    told: mpsc::Sender<Title>,
 }
 
 impl Outlet {
@@ -171,8 +171,7 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
                     }
                 }
                 Part::Block(block) => {
-                    let said = title_of(&block, None).map(|said| encode_title(&said));
-                    let said = said.filter(|said| title.as_ref() != Some(said));
+                    let said = title_of(&block, None).filter(|said| title.as_ref() != Some(said));
                     if let Some(said) = said {
                         title = Some(said.clone());
                         // One that finds no room is followed by others.

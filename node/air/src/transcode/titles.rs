@@ -16,7 +16,7 @@ pub(super) fn carry(ctx: &Context, job: &Job) {
         let is_ours = live.source().is_some_and(|source| source.priority == TRANSCODER_PRIORITY);
         if is_ours && title_of(&live).as_ref() != Some(&title) {
             // One that is not taken now is given again.
-            let _taken = live.set_title(&String::from_utf8_lossy(&title));
+            let _taken = live.set_title(title.clone());
         }
     }
 }

@@ -49,7 +49,9 @@ fn after_more_than_half_a_minute_it_goes_on_where_a_listener_can_with_what_is_in
 #[test]
 fn what_does_not_play_is_bounded_too() {
     let mut backlog = Backlog::new(0);
-    (0..300).for_each(|_| backlog.push(Piece::Title("a".repeat(64 * 1024))));
+    (0..300).for_each(|_| {
+        backlog.push(Piece::Cut(Cut { kind: FrameKind::Join, duration_us: 0, data: vec![0; 64 * 1024].into() }))
+    });
     assert!(backlog.pieces.len() < 192, "{}", backlog.pieces.len());
 }
 

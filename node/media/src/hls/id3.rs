@@ -1,6 +1,8 @@
 //! The ID3v2.4 tag that a segment begins with.
 
-use crate::{Title, track::rescale};
+use autoradio_text::Title;
+
+use crate::track::rescale;
 
 /// Packed audio says its time in a private frame of this name (RFC 8216 §3.4).
 const TIMESTAMP_OWNER: &[u8] = b"com.apple.streaming.transportStreamTimestamp\0";
@@ -17,14 +19,13 @@ fn frame(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// A tag with a time, as far as there is one, and with a title's frame.
-pub(super) fn tag(start_flicks: Option<u64>, title: &[u8]) -> Vec<u8> {
+pub(super) fn tag(start_flicks: Option<u64>, title: &Title) -> Vec<u8> {
     let mut frames = Vec::new();
     if let Some(flicks) = start_flicks {
         // MPEG-2's clock: 33 bits at 90 kHz.
         frames.extend(frame(b"PRIV", &[TIMESTAMP_OWNER, &(rescale(flicks, 90_000) % (1 << 33)).to_be_bytes()]));
     }
-    let title = String::from_utf8_lossy(title);
-    let Title { text, url } = Title::decode(&title);
+    let (text, url) = (title.text(), title.url());
     if !text.is_empty() {
         frames.extend(frame(b"TIT2", &[UTF_8, text.as_bytes()]));
     }

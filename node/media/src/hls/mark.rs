@@ -1,6 +1,6 @@
 //! Where a segment begins in a mount log.
 
-use bytes::Bytes;
+use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::Position;
@@ -18,6 +18,6 @@ pub struct SegmentMark {
     pub start_flicks: u64,
     /// Its discontinuity sequence number: one more each time that decoders have to be set up anew.
     pub discontinuity: u64,
-    /// The title in force there, as its frame has it; empty for none.
-    pub title: Bytes,
+    /// The title in force there; empty for none.
+    pub title: Title,
 }

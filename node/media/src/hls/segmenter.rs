@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use autoradio_text::Title;
 
 use super::{SEGMENT_S, SegmentMark};
 use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track::FLICKS_PER_S};
@@ -21,7 +21,7 @@ pub struct Segmenter {
     /// The number of the segment that is open, and its track.
     open: Option<(u64, Arc<Track>)>,
     discontinuity: u64,
-    title: Bytes,
+    title: Title,
 }
 
 impl Segmenter {
@@ -56,7 +56,7 @@ impl Segmenter {
         let mut marks = Vec::new();
         for frame in frames {
             if frame.kind == FrameKind::Title {
-                self.title = frame.data.clone();
+                self.title = Title::decode(&frame.data);
             }
             let Some((track, packets)) = self.demuxer.push(self.container, frame) else { continue };
             if let Some((number, _)) = self.open.take_if(|(_, open)| *open != track) {

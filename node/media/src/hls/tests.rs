@@ -24,7 +24,8 @@ fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: V
     let (mut splicer, mut segmenter) =
         (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S, false));
     log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
-    let mut frames: Vec<_> = (!title.is_empty()).then(|| splicer.title_without_chain(title)).into_iter().collect();
+    let mut frames: Vec<_> =
+        (!title.is_empty()).then(|| splicer.title_without_chain(&title.into())).into_iter().collect();
     frames.extend(cuts.into_iter().flat_map(|cut| splicer.push(cut)));
     for frame in frames {
         let marks = segmenter.push(std::slice::from_ref(&frame));
@@ -87,7 +88,7 @@ proptest! {
         let heard: Vec<u8> = pieces.iter().flat_map(|piece| piece.data.clone()).collect();
         let sent = mp3(0..300, true).into_iter().skip(had as usize + 1).flat_map(|cut| cut.data);
         prop_assert!(heard.into_iter().eq(sent));
-        prop_assert_eq!(pieces.iter().filter_map(|piece| piece.title.as_deref()).collect::<Vec<_>>(), ["B"]);
+        prop_assert_eq!(pieces.iter().filter_map(|piece| piece.title.as_ref().map(autoradio_text::Title::text)).collect::<Vec<_>>(), ["B"]);
         prop_assert_eq!(pieces.last().map(|piece| piece.upto), log.newest());
     }
 }

@@ -78,8 +78,9 @@ mod tests {
     #[test]
     fn what_was_put_in_is_taken_out_however_it_is_cut() {
         let sound: Bytes = (0..5_000u32).map(|n| (n % 251) as u8).collect::<Vec<_>>().into();
-        let with_titles =
-            |inserter: &mut IcyInserter, sound: &Bytes, title| inserter.insert(sound, Some(title)).concat();
+        let with_titles = |inserter: &mut IcyInserter, sound: &Bytes, title: &str| {
+            inserter.insert(sound, Some(&title.into())).concat()
+        };
         let mut inserter = IcyInserter::new(700);
         let first = with_titles(&mut inserter, &sound.slice(..2_000), "One");
         let stream: Bytes =

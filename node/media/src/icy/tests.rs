@@ -2,6 +2,10 @@ use proptest::prelude::*;
 
 use super::*;
 
+fn block(text: &str) -> Bytes {
+    super::block(&text.into(), false)
+}
+
 /// Takes blocks out as a player does: the audio, and each block's text.
 fn player(bytes: &[u8], metaint: usize) -> (Vec<u8>, Vec<String>) {
     let (mut audio, mut texts, mut rest) = (Vec::new(), Vec::new(), bytes);
@@ -37,7 +41,7 @@ fn a_title_never_ends_before_its_end() {
 fn a_long_title_is_cut_between_characters() {
     for title in ["é".repeat(5000), format!("a{}", "é".repeat(5000)), "x".repeat(4065), "日".repeat(2000)] {
         let block = block(&title);
-        assert_eq!((block[0], block.len()), (255, 4081));
+        assert_eq!((block[0], block.len()), (65, 1041));
         let text = std::str::from_utf8(&block[1..]).unwrap().trim_end_matches('\0');
         let cut = text.strip_prefix("StreamTitle='").unwrap().strip_suffix("';").unwrap();
         assert!(title.starts_with(cut));
@@ -45,11 +49,17 @@ fn a_long_title_is_cut_between_characters() {
 }
 
 #[test]
+fn the_longest_title_and_url_fit_into_a_block() {
+    let longest = "x".repeat(Title::MAX_BYTES);
+    assert_eq!(super::block(&Title::new(&longest, &longest), false)[0], 130);
+}
+
+#[test]
 fn a_title_is_sent_once_until_it_changes() {
     let mut inserter = IcyInserter::new(4);
     let mut sent = Vec::new();
     for title in [Some("a"), Some("a"), Some("b"), None, Some("b"), Some("")] {
-        sent.extend(inserter.insert(&Bytes::from_static(b"1234"), title).concat());
+        sent.extend(inserter.insert(&Bytes::from_static(b"1234"), title.map(Title::from).as_ref()).concat());
     }
     let (audio, texts) = player(&sent, 4);
     assert_eq!(audio, b"1234".repeat(6));
@@ -60,7 +70,7 @@ fn a_title_is_sent_once_until_it_changes() {
 #[test]
 fn audio_is_not_copied() {
     let audio = Bytes::from(vec![7; 100]);
-    let pieces = IcyInserter::new(60).insert(&audio, Some("t"));
+    let pieces = IcyInserter::new(60).insert(&audio, Some(&"t".into()));
     assert_eq!(pieces[0].as_ptr(), audio.as_ptr());
     assert_eq!(pieces[2].as_ptr(), audio[60..].as_ptr());
     assert_eq!(size_of::<IcyInserter>(), 24);
@@ -75,7 +85,7 @@ proptest! {
         let mut inserter = IcyInserter::new(metaint);
         let sent: Vec<u8> = pieces
             .iter()
-            .flat_map(|(audio, title)| inserter.insert(&Bytes::copy_from_slice(audio), Some(title)).concat())
+            .flat_map(|(audio, title)| inserter.insert(&Bytes::copy_from_slice(audio), Some(&title.as_str().into())).concat())
             .collect();
         let audio: Vec<u8> = pieces.iter().flat_map(|(audio, _)| audio.clone()).collect();
         let (got, texts) = player(&sent, metaint);
@@ -88,7 +98,7 @@ proptest! {
 fn an_address_is_a_field_of_its_own_and_nothing_else_is() {
     let mut inserter = IcyInserter::new(1);
     let mut told = |text, url| {
-        let sent = inserter.insert(&Bytes::from_static(b"x"), Some(&Title { text, url }.encode())).concat();
+        let sent = inserter.insert(&Bytes::from_static(b"x"), Some(&Title::new(text, url))).concat();
         String::from_utf8_lossy(&sent[2..]).trim_end_matches('\0').to_owned()
     };
     assert_eq!(told("Don't", "http://a/';b"), "StreamTitle='Don't';StreamUrl='http://a/%27;b';");

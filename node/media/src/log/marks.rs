@@ -17,7 +17,7 @@ impl MountLog {
             if self.marks.len() == MARKS_MAX {
                 self.marks.pop_front();
             }
-            self.marks.push_back(SegmentMark { title: super::own(&mark.title), ..mark });
+            self.marks.push_back(mark);
         }
     }
 

@@ -1,6 +1,6 @@
 //! What is asked of the log.
 
-use bytes::Bytes;
+use autoradio_text::Title;
 
 use super::{EpochStart, JoinPoint, MountLog, epoch::Epoch};
 use crate::{Change, Container, Frame, FrameKind, LogError, Position};
@@ -175,9 +175,9 @@ impl MountLog {
         after_us + us
     }
 
-    /// The title in force, in UTF-8.
+    /// The title in force.
     #[must_use]
-    pub fn title(&self) -> Option<Bytes> {
+    pub fn title(&self) -> Option<Title> {
         self.title.clone()
     }
 

@@ -220,12 +220,20 @@ fn another_content_type_is_another_stream() {
 }
 
 #[test]
+fn a_title_frame_of_an_older_node_is_kept_as_sent_and_read_clean() {
+    let (mut log, sent) = (begun(OGG), "a';\r\nb");
+    log.append(title(1, 0, sent)).unwrap();
+    assert_eq!(log.title().unwrap().text(), "a’; b");
+    assert_eq!(log.frames().next().unwrap().data, sent);
+}
+
+#[test]
 fn the_newest_title_is_in_force() {
     let mut log = with_frames(2);
     log.append(title(1, 2, "a")).unwrap();
     log.append(title(1, 3, "b")).unwrap();
     (4..50).for_each(|seq| log.append(join(1, seq)).unwrap());
-    assert_eq!(log.title().as_deref(), Some(&b"b"[..]), "although it has left the log");
+    assert_eq!(log.title(), Some("b".into()), "although it has left the log");
     assert_eq!(log.bitrate_bits_per_s(), 8000);
 }
 
@@ -245,7 +253,6 @@ fn epochs_without_frames_are_bounded() {
 fn what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into() {
     let read = Bytes::from(vec![7; 16 * 1024]);
     let mut log = begun(OGG);
-    log.set_title(read.slice(..5));
     log.set_header(Frame { data: read.slice(5..90), ..frame(1, 0, FrameKind::Header) });
     log.append(Frame { data: read.slice(90..500), ..join(1, 1) }).unwrap();
     log.append(Frame { data: read.slice(500..510), ..title(1, 2, "") }).unwrap();

@@ -1,5 +1,6 @@
 //! A chain's logical streams and their header packets (RFC 3533 §4: all BOS pages first, then the other headers).
 
+use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,6 @@ use super::{
     comments,
     page::{Marks, Page, pages},
 };
-use crate::text::{TITLE_BYTES_MAX, start_of};
 
 /// Logical streams in a chain: sound, pictures, an index and some languages; Icecast's users have one or two.
 pub(crate) const STREAMS_MAX: usize = 8;
@@ -136,15 +136,20 @@ impl Stream {
     }
 
     /// `ARTIST - TITLE` of the comment header, or the one that is there (Vorbis I §5.2.1).
-    pub(crate) fn title(&self) -> Option<String> {
+    pub(crate) fn title(&self) -> Option<Title> {
         comments::title_of(self.comments()?)
+    }
+
+    /// Whether its comment header has a title that must be replaced before players receive it.
+    pub(crate) fn has_unsafe_title(&self) -> bool {
+        self.comments().is_some_and(comments::has_unsafe_title)
     }
 
     /// Its header pages made anew, for the middle of a stream, with no other comment than this title and no pictures. `None` for what
     /// is no sound.
-    pub(crate) fn retitled(&self, title: &str, serial: u32) -> Option<Vec<Bytes>> {
+    pub(crate) fn retitled(&self, title: &Title, serial: u32) -> Option<Vec<Bytes>> {
         let (mut first, mut rest) = (self.headers.first()?.clone(), self.headers.get(SETUP_INDEX..)?);
-        let comments = comments::with_title(start_of(title, TITLE_BYTES_MAX));
+        let comments = comments::with_title(title);
         let second = match self.codec {
             // With its framing bit.
             Codec::Vorbis { .. } => [b"\x03vorbis", &comments[..], &[1]].concat(),

@@ -1,32 +1,44 @@
 //! Vorbis comments (Vorbis I §5.2.1), in which Vorbis, Opus, Speex and FLAC have their titles.
 
+use std::borrow::Cow;
+
+use autoradio_text::{Title, sanitize::is_unsafe};
+
 use crate::text::on_one_line;
 
 const VENDOR: &str = "autoradio";
+const ARTIST: &[u8] = b"artist=";
+const TITLE: &[u8] = b"title=";
 
 /// `ARTIST - TITLE`, or the one that is there.
-pub(crate) fn title_of(mut comments: &[u8]) -> Option<String> {
-    take_string(&mut comments)?;
-    let (count, mut fields) = comments.split_first_chunk()?;
-    let (mut artist, mut title) = (String::new(), String::new());
-    // A count that is too large ends with the bytes.
-    for field in (0..u32::from_le_bytes(*count)).map_while(|_| take_string(&mut fields)) {
-        for (name, text) in [(&b"artist="[..], &mut artist), (b"title=", &mut title)] {
-            if let Some((start, value)) = field.split_at_checked(name.len())
-                && start.eq_ignore_ascii_case(name)
-            {
-                *text = on_one_line(&String::from_utf8_lossy(value));
-            }
-        }
-    }
+pub(crate) fn title_of(comments: &[u8]) -> Option<Title> {
+    let last = |name| values(comments, name).last().map(|value| on_one_line(&value)).unwrap_or_default();
+    let (artist, title) = (last(ARTIST), last(TITLE));
     let dash = if artist.is_empty() || title.is_empty() { "" } else { " - " };
-    Some(format!("{artist}{dash}{title}")).filter(|text| !text.is_empty())
+    Some(Title::new(&format!("{artist}{dash}{title}"), "")).filter(|title| !title.is_empty())
+}
+
+/// Whether an artist or title is too long or has control or bidirectional characters, so that players must not receive it.
+pub(super) fn has_unsafe_title(comments: &[u8]) -> bool {
+    let mut all = values(comments, ARTIST).chain(values(comments, TITLE));
+    all.any(|value| value.len() > Title::MAX_BYTES || value.contains(is_unsafe))
+}
+
+/// The values of the fields that begin with `name`.
+fn values<'a>(mut comments: &'a [u8], name: &'static [u8]) -> impl Iterator<Item = Cow<'a, str>> {
+    let after_vendor = take_string(&mut comments).and_then(|_| comments.split_first_chunk());
+    let (count, mut fields) = after_vendor.map_or((0, &[][..]), |(count, fields)| (u32::from_le_bytes(*count), fields));
+    // A count that is too large ends with the bytes.
+    (0..count).map_while(move |_| take_string(&mut fields)).filter_map(move |field| {
+        let (start, value) = field.split_at_checked(name.len())?;
+        start.eq_ignore_ascii_case(name).then(|| String::from_utf8_lossy(value))
+    })
 }
 
 /// Comments that say this title and nothing else.
-pub(super) fn with_title(title: &str) -> Vec<u8> {
+pub(super) fn with_title(title: &Title) -> Vec<u8> {
     let string = |text: &str| [&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat();
-    [string(VENDOR), 1u32.to_le_bytes().into(), string(&format!("TITLE={title}"))].concat()
+    [string(VENDOR), 1u32.to_le_bytes().into(), string(&format!("TITLE={}", title.text()))].concat()
 }
 
 /// A string with its length in front.

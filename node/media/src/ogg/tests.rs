@@ -72,7 +72,7 @@ fn headers_are_one_frame_and_pages_are_timed() {
     assert_eq!(kinds, [(FrameKind::Header, 0), join, join, join]);
     assert_eq!(joined(&cuts), data);
     assert_eq!(parser.describe(), "ogg opus 48000 Hz stereo");
-    assert_eq!(parser.take_title().as_deref(), Some("Song"));
+    assert_eq!(parser.take_title(), Some("Song".into()));
     assert_eq!(parser.take_title(), None);
     assert_eq!(parser.skipped_bytes(), 0);
 }
@@ -214,6 +214,6 @@ fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
         let cuts = cuts(&pages.concat().into());
         assert_eq!(cuts.iter().map(|cut| cut.kind).collect::<Vec<_>>(), [FrameKind::Header, FrameKind::Join]);
         assert!(if is_kept { cuts[0].data == header } else { cuts[0].data.len() < 200 });
-        assert_eq!(streams(&cuts[0].data)[0].title().as_deref(), Some("Song"));
+        assert_eq!(streams(&cuts[0].data)[0].title(), Some("Song".into()));
     }
 }

@@ -1,5 +1,6 @@
 //! One logical stream of the chain in force: how the source's pages become those of the log.
 
+use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +92,7 @@ impl Lane {
     }
 
     /// Goes on as a new stream with this title; gives its header pages.
-    pub(super) fn retitle(&mut self, title: &str, serial_out: u32) -> Option<Vec<Bytes>> {
+    pub(super) fn retitle(&mut self, title: &Title, serial_out: u32) -> Option<Vec<Bytes>> {
         let pages = self.stream.retitled(title, serial_out)?;
         (self.serial_out, self.sequence_offset, self.next_sequence) = (serial_out, None, pages.len() as u32);
         self.restart_time();

@@ -20,7 +20,7 @@ fn frames_and_titles_are_numbered_together() {
     let mut splicer = Splicer::new(9, "audio/mpeg", &log_of(None));
     assert_eq!(splicer.joint(), None);
     let mut frames = splicer.push(cut(b"a"));
-    frames.push(splicer.title("Künstler - Titel"));
+    frames.push(splicer.title(&"Künstler - Titel".into()));
     frames.extend(splicer.push(cut(b"b")));
     let numbers: Vec<_> = frames.iter().map(|frame| (frame.position.epoch, frame.position.seq)).collect();
     assert_eq!(numbers, [(9, 0), (9, 1), (9, 2)]);
@@ -40,7 +40,7 @@ fn the_joint_says_what_was_before() {
         (Some("application/ogg"), "audio/aac", Joint::NewChain),
     ] {
         let mut splicer = Splicer::new(5, content_type, &log_of(before));
-        splicer.title("before the first frame");
+        splicer.title(&"before the first frame".into());
         assert_eq!(splicer.joint(), None);
         splicer.push(cut(b"a"));
         assert_eq!(splicer.joint(), Some(joint), "{before:?} {content_type}");
@@ -49,8 +49,8 @@ fn the_joint_says_what_was_before() {
 
 #[test]
 fn a_long_title_is_cut() {
-    let title = Splicer::new(5, "audio/mpeg", &log_of(None)).title(&"日".repeat(100_000));
-    assert_eq!(title.data, "日".repeat(1360).as_bytes());
+    let title = Splicer::new(5, "audio/mpeg", &log_of(None)).title(&"日".repeat(100_000).as_str().into());
+    assert_eq!(title.data, "日".repeat(341).as_bytes());
 }
 
 #[test]
@@ -58,10 +58,28 @@ fn the_log_takes_what_the_splicer_gives() {
     let mut log = log_of(Some("audio/mpeg"));
     let mut splicer = Splicer::new(5, "audio/mpeg", &log);
     log.begin_epoch(EpochStart { epoch: 5, content_type: "audio/mpeg".into(), continues: log.newest() }).unwrap();
-    let title = splicer.title("t");
+    let title = splicer.title(&"t".into());
     log.append(title).unwrap();
     splicer.push(cut(b"a")).into_iter().for_each(|frame| log.append(frame).unwrap());
     assert_eq!(log.after(Some(Position { epoch: 4, seq: 0 }), 100).unwrap().len(), 2);
+}
+
+#[test]
+fn an_unsafe_ogg_comment_is_replaced_and_a_safe_one_is_kept() {
+    use crate::ogg::{
+        streams,
+        tests::{cuts, opus},
+    };
+    let spliced = |title: &str| -> Vec<Frame> {
+        let mut splicer = Splicer::new(1, "audio/ogg", &MountLog::new(crate::LogLimits::default()));
+        cuts(&opus(7, title, 3)).into_iter().flat_map(|cut| splicer.push(cut)).collect()
+    };
+    let frames = spliced("a\u{1b}[2J\u{202e}b");
+    assert_eq!(frames[0].kind, FrameKind::Header);
+    let stream = &streams(&frames[0].data)[0];
+    assert_eq!((stream.has_unsafe_title(), stream.title()), (false, Some("a [2J b".into())));
+    assert!(frames.len() > 3 && frames[1..].iter().all(|frame| frame.kind != FrameKind::Header));
+    assert_eq!(spliced("it';s")[0].data, cuts(&opus(7, "it';s", 3))[0].data);
 }
 
 #[test]
@@ -73,11 +91,11 @@ fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
     let mut splicer = Splicer::new(1, "audio/ogg", &MountLog::new(crate::LogLimits::default()));
     let mut frames = Vec::new();
     for (cut, title) in cuts(&opus(7, "Own", 3)).into_iter().zip(["Own", "Own", "Fresh", "Fresh"]) {
-        splicer.title(title);
+        splicer.title(&title.into());
         frames.extend(splicer.push(cut));
     }
     let titles: Vec<_> = frames.iter().flat_map(|frame| streams(&frame.data)).filter_map(|it| it.title()).collect();
-    assert_eq!(titles, ["Own", "Fresh"]);
+    assert_eq!(titles, ["Own", "Fresh"].map(Title::from));
     let marks = frames.iter().flat_map(|frame| pages(&frame.data)).map(|page| page.marks);
     let marks: Vec<_> = marks.map(|marks| (marks.serial, marks.sequence, marks.granule)).collect();
     assert_eq!(marks[2..], [(7, 2, 4_800), (7, 3, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 4_800), (8, 3, 9_600)]);

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, SharedMap, Topic, hex_id};
+use autoradio_text::Title;
 
 use super::{Details, Event};
 use crate::{ClusterView, fitness::is_alive, label::node_label};
@@ -38,7 +39,7 @@ enum Presence {
 pub struct Announcer {
     /// `None` until this node is ready: what it catches up with is no news.
     origins: Option<SharedMap<MountName, Claim>>,
-    titles: BTreeMap<MountName, String>,
+    titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
     /// Those of the last three seconds at most: by then a node is heard, or not alive.
     entrusted: Vec<Entrusted>,

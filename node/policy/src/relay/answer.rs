@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use autoradio_text::Title;
 use url::{Position, Url};
 
 use crate::{
     charset::{self, to_text},
-    head::{MAX_HEAD_BYTES, MAX_HEADERS, basic_authorization, bounded_text, first, ice_of, mime_type},
-    route::{MAX_TITLE_BYTES, NewTitle},
+    head::{MAX_HEAD_BYTES, MAX_HEADERS, basic_authorization, first, ice_of, mime_type},
     target::percent_decode,
 };
 
@@ -165,7 +165,7 @@ pub fn shown(url: &Url) -> String {
 
 /// The title in a block of ICY metadata (`StreamTitle='…';StreamUrl='…';`), in whatever charset; `None` where it says none.
 #[must_use]
-pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<NewTitle> {
+pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<Title> {
     let find = |text: &[u8], what: &[u8]| text.windows(what.len()).position(|there| there == what);
     let from = find(block, BEFORE_TITLE)? + BEFORE_TITLE.len();
     let rest = block.get(from..)?;
@@ -175,8 +175,7 @@ pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<NewTitle> {
     let (title, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
     let url = after.strip_prefix(BEFORE_URL).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
     let usual = charset.and_then(|name| charset::named(name.as_bytes()));
-    let text = |bytes| bounded_text(to_text(bytes, usual).trim(), MAX_TITLE_BYTES);
-    Some(NewTitle { text: text(title), url: text(url) })
+    Some(Title::new(&to_text(title, usual), &to_text(url, usual)))
 }
 
 #[cfg(test)]
@@ -223,11 +222,11 @@ mod tests {
 
     #[test]
     fn titles() {
-        let title = |block: &[u8]| title_of(block, None).map(|title| title.text);
+        let title = |block: &[u8]| title_of(block, None).map(|title| title.text().to_owned());
         let both = title_of(b"StreamTitle='\xdf';StreamUrl='http://x/';", Some("cp1251")).unwrap();
-        assert_eq!((both.text.as_str(), both.url.as_str()), ("Я", "http://x/"));
+        assert_eq!((both.text(), both.url()), ("Я", "http://x/"));
         assert_eq!(title(b"StreamTitle='A - B';StreamUrl='http://x/?a';\0\0").as_deref(), Some("A - B"));
-        assert_eq!(title(b"StreamTitle='Rock 'n'; Roll';\0").as_deref(), Some("Rock 'n'; Roll"));
+        assert_eq!(title(b"StreamTitle='Rock 'n'; Roll';\0").as_deref(), Some("Rock 'n’; Roll"));
         assert_eq!(title(b"StreamTitle='';").as_deref(), Some(""));
         assert_eq!(title(b"StreamTitle='cut o").as_deref(), Some("cut o"));
         assert_eq!(title(b"StreamTitle='M\xfcller';").as_deref(), Some("Müller"));

@@ -23,7 +23,7 @@ fn decide(text: &str) -> String {
         }
         Route::Metadata { title: None, .. } => "no title".into(),
         Route::Metadata { mount, title: Some(title), password } => {
-            format!("title {mount} {:?} {password:?}", title.text)
+            format!("title {mount} {:?} {password:?}", title.text())
         }
         Route::Options => "options".into(),
         Route::Poke => "poke".into(),

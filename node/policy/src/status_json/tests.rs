@@ -88,6 +88,6 @@ fn only_the_host_is_put_in_for_each_who_asks() {
         let read: Value = serde_json::from_str(&page.for_host("http", host)).unwrap();
         assert_eq!(read["icestats"]["host"], host);
         assert_eq!(read["icestats"]["source"]["listenurl"], format!("http://{host}/a.mp3"));
-        assert_eq!(read["icestats"]["source"]["title"], " \\u0001\\u0001 \\", "nothing else is replaced");
+        assert_eq!(read["icestats"]["source"]["title"], "\\u0001\\u0001 \\", "nothing else is replaced");
     }
 }

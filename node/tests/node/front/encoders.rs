@@ -10,7 +10,7 @@ async fn is_titled(context: &Context, mark: &str, title: &str) {
     eventually(&format!("the title is {title:?}"), async || {
         let live = context.air.on_air.all().into_iter().next()?;
         let has_come = live.with_log(|log| log.frames().any(|frame| frame.data.ends_with(mark.as_bytes())));
-        (has_come && live.load().title == title).then_some(())
+        (has_come && live.load().title.text() == title).then_some(())
     })
     .await;
 }

@@ -62,7 +62,7 @@ async fn a_title_may_come_before_its_source() {
     assert!(read_to(&mut title, "</iceresponse>\n").await.contains("Metadata update successful"));
     eventually("it is in force", async || {
         let live = context.air.on_air.all().into_iter().next()?;
-        (live.with_log(|log| log.title())? == "First").then_some(())
+        (live.with_log(|log| log.title())?.text() == "First").then_some(())
     })
     .await;
     cluster.shutdown().await;

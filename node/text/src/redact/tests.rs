@@ -6,7 +6,11 @@ use super::*;
 #[test]
 fn every_secret_part_of_a_url_is_hidden() {
     for (given, marked, bare) in [
-        ("https://u:SECRET@a.test:8443/live?token=SECRET#SECRET", "https://…@a.test:8443/live?…", "https://a.test:8443/live"),
+        (
+            "https://u:SECRET@a.test:8443/live?token=SECRET#SECRET",
+            "https://…@a.test:8443/live?…",
+            "https://a.test:8443/live",
+        ),
         ("http://SECRET@[::1]:80/a", "http://…@[::1]:80/a", "http://[::1]:80/a"),
         ("http://a.test?SECRET", "http://a.test?…", "http://a.test"),
         ("http://a.test/x#SECRET", "http://a.test/x#…", "http://a.test/x"),

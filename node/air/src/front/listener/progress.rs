@@ -67,7 +67,7 @@ impl Progress {
     pub(super) fn begin(&mut self, number: u64, chunk: &Chunk) {
         (self.number, self.chain) = (number, chunk.chain);
         self.unsent = match &mut self.icy {
-            Some(icy) => icy.insert(&chunk.bytes, chunk.title.as_deref()).into(),
+            Some(icy) => icy.insert(&chunk.bytes, chunk.title.as_ref()).into(),
             None => chunk.bytes.clone().into(),
         };
     }

@@ -6,6 +6,7 @@ use autoradio_machine::Origin;
 use autoradio_media::{Cut, Detector, Parser, Splicer, icy::IcyExtractor};
 use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
+use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -32,7 +33,7 @@ pub(crate) struct SavedPump {
     parser: Option<Parser>,
     splicer: Option<Splicer>,
     header: Option<Cut>,
-    title: Option<String>,
+    title: Option<Title>,
     joins: bool,
     icy: Option<IcyExtractor>,
     codec: String,

@@ -1,18 +1,11 @@
 //! A source's titles: from outside, from within its sound, and the one that it begins with.
 
-use autoradio_media::{
-    Title,
-    icy::{IcyExtractor, Part},
-};
-use autoradio_policy::{relay::title_of, route::NewTitle};
+use autoradio_media::icy::{IcyExtractor, Part};
+use autoradio_policy::relay::title_of;
+use autoradio_text::Title;
 use bytes::Bytes;
 
 use super::Pump;
-
-/// A title as frames and channels carry it.
-pub(crate) fn encode_title(title: &NewTitle) -> String {
-    Title { text: &title.text, url: &title.url }.encode()
-}
 
 impl Pump {
     /// For a source that may send a title after each so many bytes of sound.
@@ -28,7 +21,7 @@ impl Pump {
                 Part::Block(block) => {
                     let catalog = self.claims.context().raft.catalog();
                     let charset = catalog.mounts.get(self.live.name()).and_then(|mount| mount.charset.as_deref());
-                    let said = title_of(&block, charset).map(|said| encode_title(&said));
+                    let said = title_of(&block, charset);
                     if let Some(said) = said.filter(|said| self.title.as_ref() != Some(said)) {
                         self.title(&said);
                     }
@@ -37,18 +30,18 @@ impl Pump {
         }
     }
 
-    pub(super) fn title(&mut self, title: &str) {
-        self.title = Some(title.to_owned());
+    pub(super) fn title(&mut self, title: &Title) {
+        self.title = Some(title.clone());
         if let Some(writer) = &mut self.writer {
             writer.title(title);
         }
     }
 
     /// What takes the place of the log's title until the source says one, where that is somebody else's.
-    pub(super) fn first_title(&self) -> Option<String> {
+    pub(super) fn first_title(&self) -> Option<Title> {
         let (shows, mount) = (self.claims.context().on_air.shows(), self.live.name());
         shows.claimed(mount, self.epoch, &self.origin);
         let (newest, logged) = self.live.with_log(|log| log.newest().zip(log.title()))?;
-        shows.first_title(mount, newest.epoch).filter(|title| *title != Title::text_of(&logged))
+        shows.first_title(mount, newest.epoch).filter(|title| title.text() != logged.text())
     }
 }
