@@ -16,7 +16,9 @@ use quick_xml::{
     events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
 };
 
-use crate::{balance::url_path, head::bounded_text, route::STREAM_PREFIX, seeded_hash::hash};
+use crate::{
+    balance::url_path, head::bounded_text, media_type::ICECAST_SANDBOX_HEADERS, route::STREAM_PREFIX, seeded_hash::hash,
+};
 
 mod layout;
 mod listing;
@@ -144,6 +146,9 @@ pub fn icecast_xml(
         });
         doc.element("http-headers", &[], |doc| {
             doc.empty("header", &[("name", "Access-Control-Allow-Origin"), ("value", "*")]);
+            for (name, value) in ICECAST_SANDBOX_HEADERS {
+                doc.empty("header", &[("name", name), ("value", value)]);
+            }
         });
         doc.leaf("master-update-interval", &config.dialect.pick(RELAY_AGAIN_S).to_string());
         for (name, settings) in mounts {

@@ -30,6 +30,7 @@ pub mod lag;
 pub mod leases;
 pub mod load_change;
 pub mod log_holders;
+pub mod media_type;
 pub mod membership;
 pub mod own_address;
 pub mod panel;

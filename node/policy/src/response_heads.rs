@@ -4,7 +4,10 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use autoradio_machine::Mount;
 
-use crate::head::bounded_text;
+use crate::{
+    head::bounded_text,
+    media_type::{self, SANDBOX_HEADERS},
+};
 
 /// Bytes of audio between two titles; what Icecast uses, and some players know nothing else.
 pub const METAINT_BYTES: u32 = 16_000;
@@ -25,7 +28,7 @@ pub const SOURCE_OK: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n";
 pub struct ListenerAnswer<'a> {
     /// The time, as in HTTP's `Date`.
     pub date: &'a str,
-    /// The stream's MIME type.
+    /// The media type that the source announced. It is served only if it is on the allow-list.
     pub content_type: &'a str,
     /// What the source said of itself ([`crate::head::RequestHead::ice`]).
     pub ice: &'a BTreeMap<String, String>,
@@ -43,9 +46,9 @@ pub struct ListenerAnswer<'a> {
 pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
     let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
     let mut out = format!(
-        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\nContent-Type: {}\r\nAccept-Ranges: none\r\n{}{}",
+        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\nContent-Type: {}\r\nAccept-Ranges: none\r\n{SANDBOX_HEADERS}{}{}",
         clean(date),
-        clean(content_type),
+        media_type::for_listeners(content_type),
         NOT_CACHED,
         SHOWN_TO_SCRIPTS
     );
@@ -230,13 +233,13 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
 
 /// The head of an answer whose connection ends with it; without a length, one that goes on.
 #[must_use]
-pub fn head_of_file(date: &str, content_type: &str, length_bytes: Option<usize>) -> Vec<u8> {
+pub fn head_of_file(date: &str, content_type: &'static str, length_bytes: Option<usize>) -> Vec<u8> {
     let length = length_bytes.map(|bytes| format!("Content-Length: {bytes}\r\n")).unwrap_or_default();
     // ffmpeg knows `close` in small letters only. nginx would keep a stream back until its buffer is full.
     #[rustfmt::skip]
     let pieces = [
         "HTTP/1.0 200 OK\r\nServer: ", SERVER, "\r\nConnection: close\r\nDate: ", date, "\r\nContent-Type: ", content_type, "\r\n", &length,
-        "Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n", NOT_CACHED, "\r\n",
+        "Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n", SANDBOX_HEADERS, NOT_CACHED, "\r\n",
     ];
     pieces.concat().into_bytes()
 }
@@ -246,7 +249,8 @@ fn whole(status: u16, phrase: &str, date: &str, extra: &str, mime: &str, body: &
     #[rustfmt::skip]
     let pieces = [
         "HTTP/1.0 ", &status, " ", phrase, "\r\nServer: ", SERVER, "\r\nConnection: Close\r\nDate: ", &date, "\r\n", extra,
-        "Content-Type: ", &mime, "\r\nContent-Length: ", &length, "\r\n", NOT_CACHED, "\r\n", if with_body { body } else { "" },
+        "Content-Type: ", &mime, "\r\nContent-Length: ", &length, "\r\n", SANDBOX_HEADERS, NOT_CACHED, "\r\n",
+        if with_body { body } else { "" },
     ];
     pieces.concat().into_bytes()
 }

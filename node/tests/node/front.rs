@@ -25,6 +25,7 @@ mod relay;
 mod reporting;
 mod sender;
 mod short;
+mod untrusted;
 
 /// A mount that was created, and how to log in there.
 struct Mounted {
@@ -124,7 +125,7 @@ async fn a_source_on_one_node_is_heard_on_every_node() {
         eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
         let (mut stream, head) = listener(context, "/live", "Range: bytes=0-\r\n").await;
         assert!(
-            head.starts_with("HTTP/1.0 200 OK\r\n") && head.contains("Content-Type: application/x-test\r\n"),
+            head.starts_with("HTTP/1.0 200 OK\r\n") && head.contains("Content-Type: application/octet-stream\r\n"),
             "{head}"
         );
         assert_eq!(read_to(&mut stream, "first;").await, "first;");

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, net::SocketAddr};
 
-use autoradio_policy::head::basic_authorization;
+use autoradio_policy::{head::basic_authorization, media_type};
 use autoradio_text::Title;
 
 use super::feed::Beginning;
@@ -18,7 +18,7 @@ pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, begi
         encode_path(mount),
         basic("source", password),
         env!("CARGO_PKG_VERSION"),
-        tidy(&beginning.content_type),
+        media_type::for_listeners(&beginning.content_type),
     );
     for (name, value) in &beginning.ice {
         if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') && !name.is_empty() {
@@ -122,6 +122,7 @@ mod tests {
         let names: Vec<&str> =
             head.trim_end().lines().skip(1).filter_map(|line| Some(line.split_once(':')?.0)).collect();
         assert_eq!(names, ["Host", "Authorization", "User-Agent", "Content-Type", "ice-name", "ice-genre"]);
+        assert!(head.contains("\r\nContent-Type: application/octet-stream\r\n"), "{head}");
         assert!(head.lines().all(|line| line.len() < 300));
     }
 

@@ -39,6 +39,8 @@ fn listeners() {
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Content-Type: audio/mpeg
     Accept-Ranges: none
+    X-Content-Type-Options: nosniff
+    Content-Security-Policy: sandbox
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache
@@ -59,6 +61,8 @@ fn listeners() {
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Content-Type: audio/mpeg
     Accept-Ranges: none
+    X-Content-Type-Options: nosniff
+    Content-Security-Policy: sandbox
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache
@@ -100,7 +104,8 @@ fn refusals() {
     .map(|r| {
         let whole = text(&refusal(r, DATE, true));
         let lines = whole.lines().filter(|l| {
-            !NOT_CACHED.contains(*l) && !["Server", "Date", "Content-", "Connection"].iter().any(|n| l.starts_with(n))
+            !NOT_CACHED.contains(*l)
+                && !["Server", "Date", "Content-", "X-Content-", "Connection"].iter().any(|n| l.starts_with(n))
         });
         lines.collect::<Vec<_>>().join(" | ")
     })
@@ -126,6 +131,8 @@ fn documents() {
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Content-Type: text/xml; charset=utf-8
     Content-Length: 113
+    X-Content-Type-Options: nosniff
+    Content-Security-Policy: sandbox
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache
@@ -145,6 +152,8 @@ fn documents() {
     Access-Control-Max-Age: 600
     Content-Type: text/plain; charset=utf-8
     Content-Length: 0
+    X-Content-Type-Options: nosniff
+    Content-Security-Policy: sandbox
     Cache-Control: no-cache, no-store
     Expires: Mon, 26 Jul 1997 05:00:00 GMT
     Pragma: no-cache
