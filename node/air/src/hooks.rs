@@ -9,6 +9,7 @@ use std::{
 use autoradio_machine::Topic;
 use autoradio_policy::event::Event;
 use autoradio_process::{backoff::Backoff, connection_limits::Seldom};
+use autoradio_text::redact;
 use tokio::{
     sync::{broadcast::error::RecvError, mpsc},
     time::sleep,
@@ -100,7 +101,7 @@ async fn post(client: &Client, url: &str, body: &str) -> Result<(), String> {
         };
         if !may_pass || tries == TRIES {
             // Its path may be a secret.
-            return Err(format!("{}: {why}", url.origin().ascii_serialization()));
+            return Err(format!("{}: {why}", redact::origin(url.as_str())));
         }
         tries += 1;
         sleep(backoff.step()).await;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::NodeId;
+use autoradio_text::redact;
 use serde::Serialize;
 
 use crate::{
@@ -99,6 +100,8 @@ pub fn health(view: &ClusterView) -> Health {
     // After the word: an encoder that is set up wrongly is no fault of the cluster's.
     let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
     problems.extend(view.catalog.mounts.keys().filter_map(refused));
+    // They repeat errors of other programs and servers.
+    let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
     Health { word, problems, survival }
 }
 

@@ -17,7 +17,7 @@ use crate::{
 };
 
 pub use address::{check_place, check_relay};
-pub use answer::{AnswerHead, ForeignAnswer, parse_answer, post_request, request, shown, title_of};
+pub use answer::{AnswerHead, ForeignAnswer, parse_answer, post_request, request, title_of};
 pub use hls::{MediaPlaylist, Segment};
 pub use playlist::{Listed, is_playlist, read_playlist};
 

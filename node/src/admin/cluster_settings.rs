@@ -4,6 +4,7 @@ use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{Command, PutRequest, Setting, Settings};
 use autoradio_policy::settings::{default_of, in_force};
 use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
+use autoradio_text::redact;
 use tonic::Status;
 
 use super::error::from_raft;
@@ -13,7 +14,7 @@ fn info(setting: Setting, kept: &Settings, given: &Settings) -> SettingInfo {
     let decided = kept.get(&setting).or_else(|| given.get(&setting));
     SettingInfo {
         name: setting.name().into(),
-        value: in_force(setting, decided).into(),
+        value: redact::urls_in(in_force(setting, decided)),
         default: default_of(setting).into(),
         is_default: decided.is_none_or(String::is_empty),
     }
@@ -28,8 +29,12 @@ pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
 /// Changes one for all nodes; an empty value is for the default.
 pub(super) async fn set(raft: &RaftHandle, asker: &Asker, name: &str, value: &str) -> Result<SettingInfo, Status> {
     let setting = Setting::named(name).map_err(Status::invalid_argument)?;
+    let shown = redact::urls_in(value);
+    if redact::is_redacted(value) {
+        return Err(Status::invalid_argument(format!("{name} {shown:?} is redacted: give the complete URL")));
+    }
     let value =
-        setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {value:?}: {reason}")))?;
+        setting.parse(value).map_err(|reason| Status::invalid_argument(format!("{name} {shown:?}: {reason}")))?;
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
     raft.propose_as(asker, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))

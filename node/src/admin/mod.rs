@@ -9,6 +9,7 @@ mod no_node;
 mod ops;
 mod panel;
 mod people;
+mod relay_urls;
 mod replies;
 mod roles;
 mod service;

@@ -148,7 +148,7 @@ impl People for PeopleService {
         let context = self.for_owner(&asker).await?;
         let limit = if limit == 0 { usize::MAX } else { usize::try_from(limit).unwrap_or(usize::MAX) };
         let shown = |entry: &autoradio_machine::AuditEntry| {
-            let autoradio_machine::AuditEntry { seq, at_ms, who, from, action, target, old, new } = entry.clone();
+            let autoradio_machine::AuditEntry { seq, at_ms, who, from, action, target, old, new } = entry.redacted();
             AuditEntry { seq, at_ms, who, from, action, target, old, new }
         };
         let entries = context.raft.read(|machine| machine.audit().take(limit).map(shown).collect());

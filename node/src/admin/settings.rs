@@ -2,6 +2,7 @@
 
 use autoradio_machine::{Fallback, Mount, MountName, Relay, Transcode};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
+use autoradio_text::redact;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The longest burst, in milliseconds: what a mount's log holds.
@@ -20,7 +21,8 @@ const USERNAME_MAX: usize = 64;
 pub(super) const USERNAME: &str = "source";
 
 /// Applies the settings that are present.
-pub(super) fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
+pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
+    super::relay_urls::restore(mount, &mut settings)?;
     bound("burst", settings.burst_ms, BURST_MAX_MS)?;
     bound("hold", settings.hold_ms, HOLD_MAX_MS)?;
     for (name, text) in [
@@ -142,7 +144,7 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
         fallback_after_ms: mount.fallback_after_ms,
         silence_after_ms: mount.silence_after_ms,
         relay: mount.relay.clone().map(|Relay { urls, on_demand, allow_private }| RelaySettings {
-            urls: urls.iter().map(|url| without_password(url)).collect(),
+            urls: urls.iter().map(|url| redact::url(url)).collect(),
             on_demand,
             allow_private,
         }),
@@ -155,16 +157,6 @@ pub(super) fn to_wire(mount: &Mount) -> MountSettings {
             quality: made.quality.map(Into::into),
             stereo_mode: made.stereo_mode.as_ref().map(word),
         }),
-    }
-}
-
-/// A URL as it may be shown.
-pub(super) fn without_password(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
-    let authority = rest.split('/').next().unwrap_or_default();
-    match authority.rsplit_once('@') {
-        Some((login, _)) => format!("{scheme}://…{}", rest.get(login.len()..).unwrap_or_default()),
-        None => url.to_owned(),
     }
 }
 

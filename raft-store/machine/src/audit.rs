@@ -1,13 +1,14 @@
 //! The audit log: what somebody changed, who it was, from where and when. The last [`ENTRIES_MAX`] changes, replicated.
 //!
 //! Written by `apply` for every [`crate::Command::As`] that was carried out; what nodes do by themselves is not in it.
-//! No secret is: neither passwords nor their hashes.
+//! It holds no passwords or hashes and, from [`crate::Level::THIRD`] on, no secret parts of URLs.
 
 mod describe;
-mod redact;
+mod difference;
 
 use std::sync::Arc;
 
+use autoradio_text::redact;
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +46,14 @@ pub struct AuditEntry {
     pub new: String,
 }
 
+impl AuditEntry {
+    /// The entry as it may be shown. Entries written below [`crate::Level::THIRD`] can have secrets in URLs.
+    #[must_use]
+    pub fn redacted(&self) -> Self {
+        Self { old: redact::urls_in(&self.old), new: redact::urls_in(&self.new), ..self.clone() }
+    }
+}
+
 /// A change without who, where and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Change {
@@ -62,6 +71,11 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
+    /// Removes the secrets from the stored entries when the cluster reaches [`crate::Level::THIRD`].
+    pub(crate) fn redact_entries(&mut self) {
+        self.entries = self.entries.iter().map(|entry| Arc::new(entry.redacted())).collect();
+    }
+
     /// Writes down the first of `count` changes.
     pub(crate) fn record(&mut self, caller: &Caller, changes: impl Iterator<Item = Change>, count: usize) {
         let more = count.saturating_sub(ENTRIES_PER_COMMAND);

@@ -128,6 +128,7 @@ impl Machine {
             None => {
                 if self.level < Level::THIRD && to >= Level::THIRD {
                     self.store.erase_old_content();
+                    self.audit.redact_entries();
                 }
                 self.level = self.level.max(to);
                 Ok(Response::Done)

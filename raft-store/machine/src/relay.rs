@@ -1,5 +1,6 @@
 //! Mounts that are fetched from outside of the cluster.
 
+use autoradio_text::redact;
 use serde::{Deserialize, Serialize};
 
 const URLS_MAX: usize = 8;
@@ -36,6 +37,7 @@ fn check_url(url: &str) -> Result<(), String> {
     let host = rest.and_then(|rest| rest.split('/').next()).unwrap_or_default();
     let is_plain = url.chars().all(|c| !c.is_control() && !c.is_whitespace() && !"\"<>\\".contains(c));
     if host.is_empty() || !is_plain || url.len() > URL_BYTES_MAX {
+        let url = redact::url(url);
         return Err(format!("{url:?} is no URL of a stream; give one such as https://radio.example.org/live.mp3"));
     }
     Ok(())

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use autoradio_policy::relay::shown;
+use autoradio_text::redact;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep_until},
 };
 use tokio_util::task::TaskTracker;
-use url::Url;
 
 use super::{client::Client, error::FetchError, fetch::Fetch};
 
@@ -33,7 +32,7 @@ pub(super) async fn first_of(
             Some(answered) = asked.join_next() => match answered {
                 Ok((at, _, Ok(fetch))) => return Ok((at, fetch)),
                 Ok((_, url, Err(error))) => {
-                    why.push(format!("{}: {error}", named(&url)));
+                    why.push(format!("{}: {error}", redact::bare_url(&url)));
                     next_at = Instant::now();
                 }
                 Err(error) => why.push(error.to_string()),
@@ -50,9 +49,4 @@ pub(super) async fn first_of(
             }
         }
     }
-}
-
-/// A URL as it may be shown.
-fn named(url: &str) -> String {
-    Url::parse(url).map_or_else(|_| "a URL that is none".into(), |url| shown(&url))
 }

@@ -6,8 +6,8 @@ use std::{
 };
 
 use autoradio_media::icy::{IcyExtractor, Part};
-use autoradio_policy::relay::{Listed, is_playlist, shown, title_of};
-use autoradio_text::Title;
+use autoradio_policy::relay::{Listed, is_playlist, title_of};
+use autoradio_text::{Title, redact};
 use bytes::Bytes;
 use tokio::{
     io::{AsyncWriteExt, DuplexStream, duplex},
@@ -57,7 +57,7 @@ impl Station {
             unsaid if unsaid.is_empty() => "audio/mpeg".into(),
             said => said,
         };
-        let (url, address) = (shown(&answer.url), answer.from.to_string());
+        let (url, address) = (redact::bare_url(answer.url.as_str()), answer.from.to_string());
         Self { url, address, content_type, ice: answer.head.ice(), in_pieces }
     }
 }
@@ -160,7 +160,9 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
         let bytes = match next {
             Ok(Some(bytes)) => bytes,
             Ok(None) => return,
-            Err(error) => return tracing::debug!(url = shown(&answer.url), %error, "the other station's stream ended"),
+            Err(error) => {
+                return tracing::debug!(url = redact::bare_url(answer.url.as_str()), %error, "the other station's stream ended");
+            }
         };
         let parts = icy.as_mut().map_or_else(|| vec![Part::Sound(bytes.clone())], |icy| icy.push(&bytes));
         for part in parts {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use autoradio_media::SegmentReader;
-use autoradio_policy::relay::{Listed, MediaPlaylist, shown};
+use autoradio_policy::relay::{Listed, MediaPlaylist};
+use autoradio_text::redact;
 use tokio::time::{Instant, sleep, sleep_until};
 use url::Url;
 
@@ -61,7 +62,7 @@ impl Hls {
             }
             match self.next().await {
                 Some(piece) => self.piece = piece,
-                None => return tracing::debug!(url = shown(&self.url), "no more pieces come"),
+                None => return tracing::debug!(url = redact::bare_url(self.url.as_str()), "no more pieces come"),
             }
         }
     }
@@ -74,7 +75,9 @@ impl Hls {
                 self.at = piece.sequence;
                 match fetch(&self.client, &piece.url, Duration::from_secs(self.list.target_s)).await {
                     Ok(answer) => return Some(answer),
-                    Err(error) => tracing::debug!(url = shown(&piece.url), %error, "a piece is passed over"),
+                    Err(error) => {
+                        tracing::debug!(url = redact::bare_url(piece.url.as_str()), %error, "a piece is passed over")
+                    }
                 }
             }
             if lists > 0 {
@@ -88,7 +91,9 @@ impl Hls {
             (self.read, lists) = (Instant::now(), lists + 1);
             match look(&self.client, &self.url).await {
                 Ok(list) => self.list = list,
-                Err(error) => tracing::debug!(url = shown(&self.url), %error, "the list of pieces cannot be read"),
+                Err(error) => {
+                    tracing::debug!(url = redact::bare_url(self.url.as_str()), %error, "the list of pieces cannot be read")
+                }
             }
         }
     }

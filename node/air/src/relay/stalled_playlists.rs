@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use autoradio_policy::relay::{MediaPlaylist, shown};
+use autoradio_policy::relay::MediaPlaylist;
+use autoradio_text::redact;
 use url::Url;
 
 /// More than a relay has URLs.
@@ -42,7 +43,7 @@ fn add(all: &mut VecDeque<Still>, still: Still) {
 
 fn still(url: &Url, list: &MediaPlaylist) -> Option<Still> {
     let last = list.segments.last()?;
-    Some((shown(url), (last.sequence, shown(&last.url))))
+    Some((redact::bare_url(url.as_str()), (last.sequence, redact::bare_url(last.url.as_str()))))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use autoradio_policy::{
     event::{Details, Event},
     head::{RequestHead, Version, first_chars},
 };
+use autoradio_text::{redact, sanitize};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +40,7 @@ pub(crate) struct Visit {
 impl Visit {
     pub(crate) fn begin(reporter: &Arc<Reporter>, from: IpAddr, head: &RequestHead) -> Self {
         let asked =
-            |_| Box::new([request_line(head), field(without_query(head.header("referer").unwrap_or_default()))]);
+            |_| Box::new([request_line(head), field(&redact::bare_url(head.header("referer").unwrap_or_default()))]);
         let mut visit = Self::of_many_requests(reporter, from, head.user_agent());
         visit.asked = reporter.access_log.get().map(asked);
         visit
@@ -160,16 +161,11 @@ fn request_line(head: &RequestHead) -> String {
         Version::Http11 => "HTTP/1.1",
         Version::Ice10 => "ICE/1.0",
     };
-    format!("{} {} {version}", field(&head.method), field(&head.path).replace(' ', "%20"))
-}
-
-/// Passwords and tokens travel in queries.
-fn without_query(url: &str) -> &str {
-    url.split_once('?').map_or(url, |(before, _)| before)
+    format!("{} {} {version}", field(&head.method), field(&redact::bare_url(&head.path)).replace(' ', "%20"))
 }
 
 /// Text that can end neither its field nor its line.
 fn field(text: &str) -> String {
-    let harmless = |c: char| if c.is_control() || matches!(c, '"' | '\\') { '.' } else { c };
+    let harmless = |c: char| if sanitize::is_unsafe(c) || matches!(c, '"' | '\\') { '.' } else { c };
     if text.is_empty() { "-".into() } else { text.chars().take(FIELD_CHARS_MAX).map(harmless).collect() }
 }

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use autoradio_machine::{Catalog, Member, Mount, Setting};
+use autoradio_text::redact;
 use url::{Host, Url};
 
 use crate::host::url_host;
@@ -53,12 +54,13 @@ pub fn check_place(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), Stri
 pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), String> {
     let Some(relay) = mount.relay.as_ref().filter(|relay| !relay.allow_private) else { return Ok(()) };
     relay.urls.iter().try_for_each(|url| {
-        let parsed = Url::parse(url).map_err(|error| format!("{url:?} is no URL of a stream: {error}"))?;
+        let shown = || redact::url(url);
+        let parsed = Url::parse(url).map_err(|error| format!("{:?} is no URL of a stream: {error}", shown()))?;
         match parsed.host() {
             Some(Host::Ipv4(ip)) => check_address(catalog, ip.into()),
             Some(Host::Ipv6(ip)) => check_address(catalog, ip.into()),
             Some(Host::Domain(name)) => check_host(catalog, name.trim_end_matches('.')),
-            None => Err(format!("{url:?} has no host")),
+            None => Err(format!("{:?} has no host", shown())),
         }
     })
 }

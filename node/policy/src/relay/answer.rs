@@ -156,13 +156,6 @@ fn authorization(url: &Url) -> Option<String> {
     Some(basic_authorization(plain(url.username()), plain(url.password().unwrap_or_default())))
 }
 
-/// A URL as it may be shown: without user, password and query, which may have secrets.
-#[must_use]
-pub fn shown(url: &Url) -> String {
-    let host = &url[Position::BeforeHost..Position::AfterPath];
-    format!("{}://{host}", url.scheme())
-}
-
 /// The title in a block of ICY metadata (`StreamTitle='…';StreamUrl='…';`), in whatever charset; `None` where it says none.
 #[must_use]
 pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<Title> {
@@ -208,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_has_the_urls_credentials_and_what_is_shown_has_not() {
+    fn a_request_has_the_urls_credentials() {
         let url = Url::parse("https://us%40er:p%3Aw@radio.example:8443/live.mp3?token=secret#x").unwrap();
         let request = request(&url);
         assert!(
@@ -216,7 +209,6 @@ mod tests {
             "{request}"
         );
         assert!(request.contains("\r\nAuthorization: Basic dXNAZXI6cDp3\r\n"));
-        assert_eq!(shown(&url), "https://radio.example:8443/live.mp3");
         assert!(!super::request(&Url::parse("http://a/").unwrap()).contains("Authorization"));
     }
 

@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::difference::difference;
 use crate::{
-    admin::{files, mounts, service::parse, settings},
+    admin::{files, mounts, relay_urls, service::parse, settings},
     context::Context,
 };
 
@@ -113,11 +113,13 @@ fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<S
 
 /// With the settings that are wanted, and no others. Passwords and djs stay.
 fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
+    let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
+    relay_urls::restore(&mount, &mut wanted_settings)?;
     known.iter().try_for_each(|setting| settings::clear(&mut mount, setting))?;
     mount.transcode = None;
     mount.username = if wanted.username.is_empty() { settings::USERNAME } else { &wanted.username }.into();
     settings::check_username(&mount.username)?;
-    settings::apply(&mut mount, wanted.settings.clone().unwrap_or_default())?;
+    settings::apply(&mut mount, wanted_settings)?;
     mount.check_programme()?;
     Ok(mount)
 }

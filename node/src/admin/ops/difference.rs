@@ -4,12 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::SettingChange;
+use autoradio_text::redact;
 use serde_json::Value;
-
-use crate::admin::settings::without_password;
-
-/// Parts of the names of what is never shown.
-const SECRET: [&str; 3] = ["password", "secret", "hash"];
 
 pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     let [old, new] = [old, new].map(|mount| {
@@ -19,7 +15,8 @@ pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     });
     let names: BTreeSet<_> = old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)).collect();
     let change = |name: &String| {
-        let [old, new] = [&old, &new].map(|all| all.get(name).map(|value| shown(name, value)).unwrap_or_default());
+        let [old, new] =
+            [&old, &new].map(|all| all.get(name).map(|value| redacted(name, value.clone())).unwrap_or_default());
         SettingChange { name: name.trim_end_matches("_ms").replace('_', "-"), old, new }
     };
     names.into_iter().map(change).collect()
@@ -40,12 +37,16 @@ fn flatten(name: &str, value: Value, into: &mut BTreeMap<String, Value>) {
     }
 }
 
+fn redacted(name: &str, mut value: Value) -> String {
+    redact::json(name, &mut value);
+    shown(name, &value)
+}
+
 fn shown(name: &str, value: &Value) -> String {
     match (value, value.as_u64().filter(|_| name.ends_with("_ms"))) {
-        _ if SECRET.iter().any(|part| name.contains(part)) => "(hidden)".into(),
         (_, Some(ms)) if ms % 1_000 == 0 => format!("{}s", ms / 1_000),
         (_, Some(ms)) => format!("{ms}ms"),
-        (Value::String(text), _) => without_password(text),
+        (Value::String(text), _) => text.clone(),
         (Value::Array(values), _) => values.iter().map(|value| shown(name, value)).collect::<Vec<_>>().join(", "),
         (other, _) => other.to_string(),
     }
@@ -60,11 +61,11 @@ mod tests {
     #[test]
     fn another_password_in_a_url_is_a_difference_and_is_not_shown() {
         let mount = |password: &str, burst_ms| {
-            let urls = vec![format!("http://a:{password}@b.test/c")];
+            let urls = vec![format!("http://a:{password}@b.test/c?token={password}")];
             Mount { relay: Some(Relay { urls, on_demand: false, allow_private: false }), burst_ms, ..Mount::default() }
         };
         let found = difference(&mount("one", Some(2_000)), &mount("two", None));
         let found: Vec<_> = found.iter().map(|it| format!("{} {}>{}", it.name, it.old, it.new)).collect();
-        assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c>http://…@b.test/c"]);
+        assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c?…>http://…@b.test/c?…"]);
     }
 }

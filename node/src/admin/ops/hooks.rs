@@ -2,8 +2,8 @@
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{HOOKS_KEY, Hook, Op, PutRequest, TxnRequest};
-use autoradio_policy::relay::shown;
 use autoradio_proto::admin::HookInfo;
+use autoradio_text::redact;
 use tonic::Status;
 use url::Url;
 
@@ -14,8 +14,7 @@ use crate::admin::{
 
 /// A hook as it may be shown.
 pub(super) fn info(hook: &Hook) -> HookInfo {
-    let url = Url::parse(&hook.url).map_or_else(|error| format!("({error})"), |url| shown(&url));
-    HookInfo { id: hook.id, event: word(&hook.event), url }
+    HookInfo { id: hook.id, event: word(&hook.event), url: redact::bare_url(&hook.url) }
 }
 
 pub(super) async fn add(raft: &RaftHandle, asker: &Asker, wanted: &HookInfo) -> Result<HookInfo, Status> {

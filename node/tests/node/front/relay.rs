@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use autoradio_proto::admin::RelaySettings;
+use autoradio_proto::admin::{
+    ApplyMountsRequest, AuditRequest, EditMountRequest, GetMountRequest, RelaySettings, StatusRequest, WantedMount,
+    ops_client::OpsClient, people_client::PeopleClient,
+};
 use tokio::{
     net::TcpListener,
     task::{JoinHandle, JoinSet},
@@ -105,5 +108,41 @@ async fn what_is_fetched_on_demand_is_there_for_who_comes() {
     };
     let refused = admin(context).await.create_mount(refused).await.unwrap_err();
     assert!(refused.message().contains("--allow-private"), "{refused}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relays_secrets_are_never_shown_and_survive_an_edit_with_the_shown_url() {
+    let cluster = Cluster::start(1).await;
+    let (context, (plain, _lives)) = (cluster.context(0), server(Instant::now()).await);
+    let url = plain.replace("://", "://anna:SECRET@") + "?token=SECRET#SECRET";
+    create(context, "/live", relay_of(&[&url], false)).await;
+    let claim = eventually("it is fetched", async || context.raft.catalog().origins.values().next().cloned()).await;
+    let (mut admin, port) = (admin(context).await, &context.config.client_urls[0]);
+    let mount = admin.get_mount(GetMountRequest { name: "/live".into() }).await.unwrap().into_inner();
+    let shown = mount.settings.clone().unwrap().relay.unwrap().urls.remove(0);
+    assert_eq!(shown, plain.replace("://", "://…@") + "?…");
+
+    let edit = |url: &String| EditMountRequest {
+        name: "/live".into(),
+        settings: Some(relay_of(&[url], true)),
+        ..Default::default()
+    };
+    admin.edit_mount(edit(&shown)).await.unwrap();
+    let mut ops = OpsClient::connect(port.clone()).await.unwrap();
+    let wanted = WantedMount { name: "/live".into(), settings: Some(relay_of(&[&shown], false)), ..Default::default() };
+    let apply = ApplyMountsRequest { mounts: vec![wanted], known_settings: vec!["relay".into()], ..Default::default() };
+    assert_eq!(ops.apply_mounts(apply).await.unwrap().into_inner().changes.len(), 1);
+    let unknown = admin.edit_mount(edit(&shown.replace("/live", "/other"))).await.unwrap_err();
+    assert!(unknown.message().contains("give the complete URL"), "{unknown}");
+    let malformed = admin.edit_mount(edit(&url.replace("http", "ftp"))).await.unwrap_err();
+    let stored = context.raft.catalog().mounts.values().next().unwrap().relay.clone().unwrap();
+    assert_eq!(stored.urls, [url]);
+
+    let status = admin.status(StatusRequest {}).await.unwrap();
+    let audit = PeopleClient::connect(port.clone()).await.unwrap().audit(AuditRequest { limit: 0 }).await.unwrap();
+    let page = ask(context, "GET /status.json HTTP/1.0\r\n\r\n").await;
+    let all = format!("{mount:?} {claim:?} {malformed:?} {status:?} {audit:?} {page}");
+    assert!(!all.contains("SECRET") && !all.contains("anna"), "{all}");
     cluster.shutdown().await;
 }

@@ -81,6 +81,19 @@ async fn the_access_log_has_icecasts_form_and_no_secret_and_follows_a_rotation()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_access_log_has_no_login_from_a_url_and_no_bidirectional_character() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("access.log");
+    let cluster = Cluster::start_with(1, |_, config| config.reporting.access_log = Some(path.clone())).await;
+    let headers = "User-Agent: a\u{202e}b\u{2028}c\r\nReferer: https://anna:secret@a.test/page#secret\r\n";
+    let target = "http://anna:secret@b.test/a%E2%80%AEb;pass=secret";
+    ask(cluster.context(0), &format!("GET {target} HTTP/1.0\r\n{headers}\r\n")).await;
+    let line = eventually("a line", async || fs::read_to_string(&path).ok().filter(|it| it.ends_with('\n'))).await;
+    assert!(line.contains("\"GET /a.b HTTP/1.0\"") && line.contains("\"https://a.test/page\" \"a.b.c\""), "{line}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn statsd_is_sent_counters_and_gauges() {
     let statsd = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = statsd.local_addr().unwrap().to_string();

@@ -1,29 +1,37 @@
 //! What a command changed, in words.
 
-use super::{Audit, Change, redact::difference};
+use autoradio_text::redact;
+
+use super::{Audit, Change, difference::difference};
 use crate::{
-    Alarm, Asked, AuthCommand, Command, Event, EventKind, KeyValue, Machine, Permission, PermissionKind, TrustCommand,
+    Alarm, Asked, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission, PermissionKind,
+    TrustCommand,
     alarm::is_own_key,
     auth::Auth,
     schema::{self, Kind},
 };
 
 /// What has to be looked at before a command is carried out: what it changes is in no event.
-#[derive(Debug, Default)]
-pub(crate) struct Before(Vec<Change>);
+#[derive(Debug)]
+pub(crate) struct Before {
+    /// Selects the rule by which secrets are hidden.
+    level: Level,
+    changes: Vec<Change>,
+}
 
 impl Machine {
     /// What is to be known of a command before it is carried out.
     pub(crate) fn audit_before(&self, command: &Command) -> Before {
-        match command {
+        let changes = match command {
             Command::As(asked) => match &asked.command {
-                Command::Auth(command) => Before(auth_changes(&self.auth, command)),
-                Command::Trust(command) => Before(trust_change(command).into_iter().collect()),
-                Command::Alarm { alarm, active } => Before(vec![alarm_change(*alarm, *active)]),
-                _ => Before::default(),
+                Command::Auth(command) => auth_changes(&self.auth, command),
+                Command::Trust(command) => trust_change(command).into_iter().collect(),
+                Command::Alarm { alarm, active } => vec![alarm_change(*alarm, *active)],
+                _ => Vec::new(),
             },
-            _ => Before::default(),
-        }
+            _ => Vec::new(),
+        };
+        Before { level: self.level, changes }
     }
 }
 
@@ -32,8 +40,12 @@ impl Audit {
     pub(crate) fn carried_out(&mut self, asked: &Asked, before: Before, events: &[Event]) {
         // Each is worked out only if there is room for it: a command may change a hundred thousand keys.
         let ours = events.iter().filter(|event| is_own_key(&event.kv.key));
-        let count = before.0.len() + ours.clone().count();
-        self.record(&asked.caller, before.0.into_iter().chain(ours.map(key_change)), count);
+        let count = before.changes.len() + ours.clone().count();
+        self.record(
+            &asked.caller,
+            before.changes.into_iter().chain(ours.map(|event| key_change(before.level, event))),
+            count,
+        );
     }
 }
 
@@ -57,7 +69,7 @@ fn alarm_change(alarm: Alarm, active: bool) -> Change {
 }
 
 /// A change of one of our own keys; others are their owners' matter.
-fn key_change(event: &Event) -> Change {
+fn key_change(level: Level, event: &Event) -> Change {
     let key = &event.kv.key;
     let plain = || String::from_utf8_lossy(key).into_owned();
     let (noun, target) = match schema::kind(key) {
@@ -66,7 +78,10 @@ fn key_change(event: &Event) -> Change {
         Ok(Kind::Member) => ("member", plain()),
         Ok(Kind::Job(_)) => ("job", plain()),
         Ok(Kind::Setting(Some(setting))) => {
-            let text = |kv: &KeyValue| String::from_utf8_lossy(&kv.value).into_owned();
+            let text = |kv: &KeyValue| {
+                let value = String::from_utf8_lossy(&kv.value);
+                if level >= Level::THIRD { redact::urls_in(&value) } else { value.into_owned() }
+            };
             let old = event.prev_kv.as_ref().map(text).unwrap_or_default();
             let new = if event.kind == EventKind::Put { text(&event.kv) } else { String::new() };
             return Change { action: "setting changed".into(), target: setting.to_string(), old, new };
@@ -80,7 +95,7 @@ fn key_change(event: &Event) -> Change {
     };
     let old = event.prev_kv.as_ref().map(|kv| &kv.value[..]);
     let new = (event.kind == EventKind::Put).then_some(&event.kv.value[..]);
-    let (old, new) = difference(old, new);
+    let (old, new) = difference(level, old, new);
     Change { action: format!("{noun} {verb}"), target, old, new }
 }
 

@@ -116,3 +116,30 @@ fn one_wrong_clock_dates_one_entry() {
     assert_eq!(at(now + 5_000), now + 5_000);
     assert_eq!(at(now + 2_000), now + 5_000, "clocks that differ a little make no disorder");
 }
+
+/// The exact texts are replicated state: every version must write them at these levels.
+#[test]
+fn secrets_in_urls_leave_the_audit_log_at_the_third_level() {
+    let write = |run: &mut Run, name: &str| {
+        let relay = r#","relay":{"urls":["http://a.test/x?token=T#F","http://u:P@b.test/"],"allow_private":true}}"#;
+        run.ok(by("anna", 5, Command::Put(put(&format!("autoradio/mounts/{name}"), &MOUNT.replace('}', relay)))));
+        newest(run)
+    };
+    let stored = |private: &str, urls: &str| {
+        let relay = format!(r#"{{"allow_private":{private},"urls":[{urls}]}}"#);
+        format!(r#"{{"password_hash":"(hidden)","relay":{relay},"username":"source"}}"#)
+    };
+    let mut run = cluster();
+    let before = write(&mut run, "old");
+    assert_eq!(before.new, stored(r#""(hidden)""#, r#""http://a.test/x?token=T#F","(hidden)""#));
+    assert_eq!(before.redacted().new, stored(r#""(hidden)""#, r#""http://a.test/x?…","(hidden)""#));
+
+    for id in [1, 2] {
+        run.ok(Command::MemberLevel { id, level: Level::THIRD });
+    }
+    run.ok(Command::Raise { to: Level::THIRD });
+    assert_eq!(newest(&run), before.redacted());
+    assert_eq!(write(&mut run, "new").new, stored("true", r#""http://a.test/x?…","http://…@b.test/""#));
+    run.ok(by("anna", 6, Command::Put(put("autoradio/cluster/acme-directory", "https://ca.test/dir?key=K"))));
+    assert_eq!(newest(&run).new, "https://ca.test/dir?…");
+}
