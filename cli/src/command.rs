@@ -6,6 +6,7 @@ use autoradio_proto::admin::{
     CreateMountReply, CreateMountRequest, DeleteMountRequest, EditMountRequest, GetMountRequest, ListMountsRequest,
     MountInfo, MountSettings, ResetPasswordRequest, SetDrainedRequest, StatusRequest, admin_client::AdminClient,
 };
+use autoradio_text::shell;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Response, Status, service::interceptor::InterceptedService, transport::Channel};
 
@@ -172,8 +173,9 @@ impl Session {
         let ask = async |mut admin: Admin| admin.set_drained(request).await;
         self.ask(&format!("{verb} {node}"), Effect::Changes, ask).await?;
         let said = || match (sanitize::line(node), drained) {
-            (node, true) => format!(
-                "{node} is drained: no new listeners or sources there; those it has stay. Undo: radioctl undrain {node}\n"
+            (name, true) => format!(
+                "{name} is drained: no new listeners or sources there; those it has stay. Undo: radioctl undrain {}\n",
+                shell::quote(node)
             ),
             (node, false) => format!("{node} takes listeners and sources again.\n"),
         };

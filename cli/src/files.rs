@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use autoradio_proto::admin::{DeleteFileRequest, FileInfo, ListFilesRequest, PutFileRequest};
+use autoradio_text::shell;
 use clap::Subcommand;
 use serde_json::json;
 use tokio::{fs::File, io::AsyncReadExt, time::Instant};
@@ -81,9 +82,8 @@ impl Session {
                 .await?
                 .upload;
         }
-        let shown = sanitize::line(name);
-        let said =
-            || format!("The cluster has {shown}. To play it: radioctl edit-mount MOUNT --fallback 'file:{shown}'\n");
+        let (shown, fallback) = (sanitize::line(name), shell::quote(format_args!("file:{name}")));
+        let said = || format!("The cluster has {shown}. To play it: radioctl edit-mount MOUNT --fallback {fallback}\n");
         Ok(self.done(said, || json!({"file": {"name": name, "bytes": total_bytes}})))
     }
 }

@@ -25,7 +25,6 @@ mod piped_answer;
 mod progress;
 mod render;
 mod route;
-mod sanitize;
 mod screen;
 mod send;
 mod tls;
@@ -37,6 +36,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_text::{redact, sanitize};
 use clap::CommandFactory;
 
 use crate::{
@@ -80,7 +80,7 @@ fn is_check() -> bool {
 
 /// Our code for a wrong command line is Nagios' for a dead service.
 fn check_failed(error: &dyn std::error::Error) -> Exit {
-    let outcome = ops::unknown(&error.to_string());
+    let outcome = ops::unknown(&redact::urls_in(&error.to_string()));
     let _ = print(&outcome.text);
     outcome.exit
 }
@@ -154,10 +154,11 @@ fn report(error: &CliError, output: Output) -> Exit {
 }
 
 fn failure(exit: Exit, message: &str, output: Output) -> String {
+    let message = redact::urls_in(message);
     match output {
-        Output::Table => format!("radioctl: {}", sanitize::line(message)),
+        Output::Table => format!("radioctl: {}", sanitize::line(&message)),
         Output::Json => {
-            let error = json::Fault { code: exit.word(), message: message.into() };
+            let error = json::Fault { code: exit.word(), message };
             json::text(&json::Failure { error }, true)
         }
     }
@@ -169,6 +170,9 @@ fn misused(error: &clap::Error) -> Exit {
         let message = error.to_string();
         let message = message.trim().trim_start_matches("error: ");
         let _ = writeln!(io::stderr(), "{}", failure(Exit::Usage, message, Output::Json));
+    } else if error.use_stderr() {
+        // clap would repeat the wrong argument as it is.
+        let _ = write!(io::stderr(), "{}", sanitize::lines(&redact::urls_in(&error.to_string())));
     } else {
         let _ = error.print();
     }
@@ -205,5 +209,13 @@ mod tests {
         let text = failure(Exit::NotFound, "no mount \"/a\"\u{1b}", Output::Json);
         assert_eq!(text, r#"{"error":{"code":"not_found","message":"no mount \"/a\"\u001b"}}"#);
         assert_eq!(failure(Exit::Failed, "a\u{1b}b", Output::Table), "radioctl: a\u{fffd}b");
+    }
+
+    #[test]
+    fn errors_do_not_repeat_the_secrets_of_a_url() {
+        for output in [Output::Table, Output::Json] {
+            let text = failure(Exit::Usage, "unexpected argument 'http://u:SECRET@a.test/?SECRET' found", output);
+            assert!(text.contains("'http://…@a.test/?…' found"), "{text}");
+        }
     }
 }

@@ -9,6 +9,7 @@ use autoradio_proto::admin::{
     CreateTokenReply, CreateTokenRequest, ListTokensRequest, RevokeTokenRequest, SecureReply, SecureRequest, TokenInfo,
     trust_client::TrustClient,
 };
+use autoradio_text::shell;
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Response, Status, transport::Channel};
@@ -104,7 +105,7 @@ impl Session {
         let info = info.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's number" })?;
         if io::stdout().is_terminal() {
             // Beside the word itself, which may go into a file.
-            let host = sanitize::line(&host);
+            let host = shell::quote(&host);
             let valid = duration::show(ttl);
             let hint = format!("Lets one node in, once, within {valid}. There: autoradio-node join {host}");
             let _ = writeln!(io::stderr(), "{hint}");

@@ -2,6 +2,7 @@
 
 use std::{process::ExitCode, time::Duration};
 
+use autoradio_text::{redact, sanitize};
 use clap::Parser;
 
 use crate::{
@@ -15,6 +16,9 @@ use crate::{
 
 /// How long tasks and calls that are still under way are waited for when all else has ended.
 const LAST_TASKS: Duration = Duration::from_millis(500);
+
+/// The exit code for a wrong command line.
+const USAGE_ERROR: u8 = 2;
 
 /// The program `autoradio-node`.
 #[must_use]
@@ -31,7 +35,15 @@ pub fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let cli = Cli::parse_from(&layers.words);
+    let cli = match Cli::try_parse_from(&layers.words) {
+        Ok(cli) => cli,
+        // clap would repeat the wrong argument as it is.
+        Err(error) if error.use_stderr() => {
+            eprint!("{}", sanitize::lines(&redact::urls_in(&error.to_string())));
+            return ExitCode::from(USAGE_ERROR);
+        }
+        Err(help) => help.exit(),
+    };
     if let CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. } = &cli.command {
         priority::raise();
         if let Err(error) = log::start(options) {

@@ -5,6 +5,7 @@
 //! lost, counted, and the count is written in its place. (`tracing-appender` does as much, but writes to such a terminal
 //! itself when the process ends.)
 
+mod fields;
 mod filter;
 mod json;
 
@@ -22,6 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_text::{redact, sanitize};
 use tracing_subscriber::{fmt::MakeWriter, layer::SubscriberExt, util::SubscriberInitExt};
 
 use crate::config::args::{LogFormat, Options};
@@ -60,7 +62,7 @@ enum Form {
 impl Form {
     fn line(self, level: &str, text: &str) -> Vec<u8> {
         match self {
-            Self::Text => format!("autoradio-node: {text}\n").into_bytes(),
+            Self::Text => format!("{}\n", text_message(text)).into_bytes(),
             Self::Json => {
                 let message = [("message".to_owned(), text.into())].into_iter().collect();
                 json::line(level, "autoradio_node", message).into_bytes()
@@ -81,6 +83,11 @@ impl Form {
             Self::Json => self.line("WARN", &format!("a line was cut: {}", beginning(LINE_BYTES_MAX / 2))),
         }
     }
+}
+
+/// Further lines of a message are indented, so that none of them can pass for a log entry.
+fn text_message(text: &str) -> String {
+    format!("autoradio-node: {}", sanitize::lines(&redact::urls_in(text)).replace('\n', "\n  "))
 }
 
 #[derive(Debug)]
@@ -202,8 +209,10 @@ pub fn start(options: &Options) -> io::Result<()> {
     let _first = ERRORS.set(errors.clone());
     std::panic::set_hook(Box::new(panicked));
     let (filter, no_levels) = filter::filter(&options.log_level);
-    let (log, lines) =
-        (tracing_subscriber::registry().with(filter), tracing_subscriber::fmt::layer().with_writer(errors));
+    let (log, lines) = (
+        tracing_subscriber::registry().with(filter),
+        tracing_subscriber::fmt::layer().fmt_fields(fields::SafeFields).with_writer(errors),
+    );
     // Colours only where somebody looks at them.
     let lines = lines.log_internal_errors(true).with_ansi(io::stderr().is_terminal());
     match options.log_format {
@@ -230,12 +239,13 @@ fn panicked(panic: &PanicHookInfo<'_>) {
 pub fn say(text: impl Display) {
     match ERRORS.get() {
         Some(errors) => errors.put(&errors.form.line("ERROR", &text.to_string())),
-        None => eprintln!("autoradio-node: {text}"),
+        None => eprintln!("{}", text_message(&text.to_string())),
     }
 }
 
 /// Answers what was asked by the command line, on standard output, without waiting for who reads it.
 pub fn answer(text: impl Display) {
+    let text = sanitize::lines(&text.to_string());
     match OUTPUT.get() {
         Some(output) => output.put(format!("{text}\n").as_bytes()),
         None => println!("{text}"),
@@ -303,6 +313,26 @@ mod tests {
         drop(lines);
         let all: Vec<_> = BufReader::new(reader).lines().map(Result::unwrap).collect();
         assert_eq!((all[0].len(), all[1].as_str()), (LINE_BYTES_MAX + "…".len(), "last"));
+    }
+
+    #[test]
+    fn both_formats_log_untrusted_text_on_one_line_and_without_secrets() {
+        let untrusted = "a\nb\u{1b}[2J\u{9b}\u{2028}\u{202e} http://u:SECRET@a.test/?SECRET";
+        let log = || tracing::warn!(display = %untrusted, string = untrusted, "{untrusted}");
+        let (reader, writer) = io::pipe().unwrap();
+        let lines = Lines::start("test", Form::Text, writer).unwrap();
+        let builder = || tracing_subscriber::fmt().with_ansi(false).with_writer(lines.clone());
+        tracing::subscriber::with_default(builder().fmt_fields(fields::SafeFields).finish(), log);
+        tracing::subscriber::with_default(builder().event_format(json::Objects).finish(), log);
+        lines.put(&Form::Json.line("ERROR", untrusted));
+        lines.put(&Form::Text.line("ERROR", untrusted));
+        lines.finish();
+        drop(lines);
+        let all: Vec<_> = BufReader::new(reader).lines().map(Result::unwrap).collect();
+        assert!(all.len() == 5 && all[4].starts_with("  b"), "{all:?}");
+        assert!(all.iter().all(|line| !line.contains(sanitize::is_unsafe) && !line.contains("SECRET")), "{all:?}");
+        let object: serde_json::Value = serde_json::from_str(&all[1]).unwrap();
+        assert_eq!(object["message"], untrusted.replace("u:SECRET", "…").replace("SECRET", "…"));
     }
 
     /// Who collects logs reads every line as an object, also the last words of a process and what stands for lost lines.

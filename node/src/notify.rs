@@ -15,6 +15,7 @@ use std::{
 };
 
 use autoradio_process::fd_bundle;
+use autoradio_text::sanitize;
 use sd_notify::NotifyState;
 
 /// How long systemd is given to make room for a descriptor.
@@ -30,7 +31,7 @@ pub(super) fn ready(status: &str) {
 /// What `systemctl status` shows.
 pub(super) fn status(status: &str) {
     // A second line would be read as another order.
-    send(&[NotifyState::Status(&status.replace(char::is_control, " "))]);
+    send(&[NotifyState::Status(&sanitize::line(status))]);
 }
 
 /// The daemon is ending.

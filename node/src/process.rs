@@ -14,6 +14,7 @@ use autoradio_proto::admin::{
     InitRequest, JoinRequest, SettingValue, SetupReply, StateRequest, setup_client::SetupClient,
 };
 use autoradio_store::StoreError;
+use autoradio_text::shell;
 use autoradio_watched::{News, Watched};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -353,10 +354,14 @@ fn tell(reply: &SetupReply, start: &Start) {
         Start::Init | Start::Found => {
             log::answer(format_args!("cluster {cluster_id} created; this node: {name} ({role})"));
             if *plain {
-                log::answer(format_args!("Next, on each other host: autoradio-node join http://{name}"));
+                log::answer(format_args!(
+                    "Next, on each other host: autoradio-node join {}",
+                    shell::quote(format_args!("http://{name}"))
+                ));
             } else {
                 log::answer(format_args!(
-                    "Next, for each other host: radioctl token create, and there: autoradio-node join {name}"
+                    "Next, for each other host: radioctl token create, and there: autoradio-node join {}",
+                    shell::quote(name)
                 ));
             }
             log::answer("Then, on any: radioctl create-mount /live.ogg");

@@ -1,6 +1,7 @@
 //! Who may send to a mount.
 
 use autoradio_proto::admin::{DjInfo, MountInfo};
+use autoradio_text::shell;
 
 use super::{
     Look,
@@ -14,7 +15,11 @@ use crate::sanitize;
 pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
     let (name, path) = (sanitize::line(&dj.name), sanitize::line(&mount.name));
     let own = MountInfo { username: dj.name.clone(), ..mount.clone() };
-    let lost = format!("radioctl dj delete {path} {name}, and create him anew");
+    let lost = format!(
+        "radioctl dj delete {} {}, then create the dj again",
+        shell::quote(&mount.name),
+        shell::quote(&dj.name)
+    );
     format!("{name} may send to {path}{}.\n{}", times(dj), encoder(&own, password, &lost))
 }
 
@@ -23,7 +28,7 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], look: Look) -> String {
     if djs.is_empty() {
         return format!(
             "Only the mount's own user sends to it. Add somebody: radioctl dj create {} NAME\n",
-            sanitize::line(mount)
+            shell::quote(mount)
         );
     }
     let columns =

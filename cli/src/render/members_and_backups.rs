@@ -6,6 +6,7 @@ use autoradio_proto::{
     admin::{NodeInfo, StatusReply},
     keep::{RecoverReply, RemoveNodeReply, RestoreReply, Voter},
 };
+use autoradio_text::shell;
 
 use super::{
     Look,
@@ -36,7 +37,7 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
     }
     if let Some(silent) = reply.nodes.iter().find(|node| node.state == "silent") {
         let name = sanitize::line(&silent.name);
-        out += &format!("If {name} is gone for good: radioctl node remove {name}\n");
+        out += &format!("If {name} is gone for good: radioctl node remove {}\n", shell::quote(&silent.name));
     }
     out
 }
@@ -109,7 +110,7 @@ pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
             reply.revision,
             sanitize::line(&reply.name),
             sanitize::line(&reply.kept_in),
-            sanitize::line(&reply.name),
+            shell::quote(&reply.name),
         );
     }
     let mut out = format!("Cluster {} has no majority. Its voters, as this node hears them:\n\n", reply.cluster_id);

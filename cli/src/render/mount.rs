@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_proto::admin::{MountInfo, MountSettings, RelaySettings, TranscodeSettings};
+use autoradio_text::shell;
 
 use super::{
     Look,
@@ -75,7 +76,7 @@ pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
 }
 
 fn reset_by(mount: &MountInfo) -> String {
-    format!("radioctl reset-password {}", sanitize::line(&mount.name))
+    format!("radioctl reset-password {}", shell::quote(&mount.name))
 }
 
 /// What an encoder needs; `lost` says what to do where the password is lost.
@@ -95,7 +96,7 @@ pub(super) fn encoder(mount: &MountInfo, password: &str, lost: &str) -> String {
 fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     // By the domain there is one URL, behind which are the nodes that live; else one for each node.
     let urls = mount.listen_urls.iter().filter_map(|url| icecast_url(mount, url, password));
-    let urls: Vec<_> = urls.map(|url| word(&url)).collect();
+    let urls: Vec<_> = urls.map(shell::quote).collect();
     // Without a time limit it does not notice for minutes that a machine has lost its power.
     let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", output_options(&mount.name));
     let turn = match urls.as_slice() {
@@ -105,15 +106,8 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     };
     format!(
         "\nffmpeg ends when its node does; in a loop it comes back by itself, as butt, Mixxx and liquidsoap do:\n  \
-         while sleep 1; do {}; done\n",
-        sanitize::line(&turn)
+         while sleep 1; do {turn}; done\n"
     )
-}
-
-/// A word that a shell takes as it is: a mount's name may have anything in it.
-fn word(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~/:@%+,".contains(c);
-    if text.chars().all(is_plain) { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// What ffmpeg makes of a mount by its name.
@@ -270,7 +264,14 @@ mod tests {
         let text = ffmpeg(&MountInfo { listen_urls, ..example::mount("/talk.ogg") }, "pw");
         let urls = "for url in icecast://source:pw@192.0.2.1/talk.ogg icecast://source:pw@192.0.2.2/talk.ogg; do";
         assert!(text.contains(urls) && text.contains("-c:a libvorbis"), "{text}");
-        assert_eq!((word("/a$(b)"), word("/it's")), ("'/a$(b)'".into(), r"'/it'\''s'".into()));
+    }
+
+    #[test]
+    fn commands_for_copying_quote_the_mount_name() {
+        let text = created(&example::mount("/it's;$(b)\u{202e}"), "pw");
+        let quoted = r#"/it'\''s;$(b)'"$(printf '\342\200\256')"''"#;
+        assert!(text.contains(&format!("radioctl reset-password '{quoted}\n")), "{text}");
+        assert!(text.contains(&format!("{quoted}; done\n")) && !text.contains('\u{202e}'), "{text}");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Other addresses of a mount: links of SHOUTcast's time, and those with a slash too many. A mount of just that name comes first.
 
 use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_text::shell;
 
 use crate::{
     head::RequestHead,
@@ -84,9 +85,10 @@ fn of_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
 pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
-        Some((other, _)) => {
-            Err(format!("{other} has sid {sid} already; radioctl edit-mount {other} --clear sid frees it"))
-        }
+        Some((other, _)) => Err(format!(
+            "{other} has sid {sid} already; radioctl edit-mount {} --clear sid frees it",
+            shell::quote(other)
+        )),
         None => Ok(()),
     }
 }

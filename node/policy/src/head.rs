@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use autoradio_text::sanitize;
 use base64::{
     Engine, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
@@ -228,10 +229,10 @@ pub fn first_chars(text: &str, most: usize) -> &str {
     if text.len() <= most { text } else { text.char_indices().nth(most).map_or(text, |(end, _)| &text[..end]) }
 }
 
-/// Text from outside on one line: without control characters, cut at `limit` bytes on a character's edge.
+/// Text from outside on one line: without control or bidirectional characters, cut at `limit` bytes on a character's edge.
 pub(crate) fn bounded_text(text: &str, limit: usize) -> String {
     let mut out = String::with_capacity(text.len().min(limit));
-    for c in text.chars().filter(|c| !c.is_control()) {
+    for c in text.chars().filter(|c| !sanitize::is_unsafe(*c)) {
         if out.len() + c.len_utf8() > limit {
             break;
         }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{DEFAULT_LB_POLICY, LbPolicy, Setting, Settings, time_ms};
+use autoradio_text::{redact, shell};
 
 /// The settings in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,13 +108,15 @@ pub fn differences(kept: &Settings, given: &Settings) -> Vec<String> {
     let difference = |(setting, own): (&Setting, &String)| {
         let ours = in_force(*setting, Some(kept.get(setting)?));
         let own = in_force(*setting, Some(own));
-        let shown = |text: &str| if text.is_empty() { "none".to_owned() } else { format!("{text:?}") };
+        let shown =
+            |text: &str| if text.is_empty() { "none".to_owned() } else { format!("{:?}", redact::urls_in(text)) };
         (own != ours).then(|| {
             format!(
                 "the cluster's {setting} is {}, and counts: that of this node's options or environment, {}, does not. Take \
-                 it out there, or change it for all nodes: radioctl cluster set {setting} {own}",
+                 it out there, or change it for all nodes: radioctl cluster set {setting} {}",
                 shown(ours),
                 shown(own),
+                shell::quote(redact::urls_in(own)),
             )
         })
     };

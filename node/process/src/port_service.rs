@@ -3,6 +3,8 @@
 
 use std::process::Command;
 
+use autoradio_text::shell;
+
 use crate::socket_unit;
 
 const GUIDE: &str = "/usr/share/doc/autoradio-server/docs/operations.md";
@@ -31,7 +33,7 @@ fn service(listed: &str) -> Option<&str> {
 }
 
 fn cure(name: &str) -> String {
-    let stop = format!("systemctl disable --now {name}");
+    let stop = format!("systemctl disable --now {}", shell::quote(name));
     match name {
         "systemd-resolved" => "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart it".into(),
         "icecast2" => format!("a node runs an Icecast of its own: {stop}"),

@@ -4,6 +4,7 @@ use autoradio_cluster::{caller::Asker, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_policy::ClusterView;
 use autoradio_proto::admin::DjInfo;
+use autoradio_text::shell;
 use tonic::Status;
 
 use super::{mounts, settings::check_username};
@@ -48,9 +49,9 @@ pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<D
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName, dj: &str) -> Result<(), Status> {
     let deleted = mounts::change(raft, asker, name, |mount| {
         let there = mount.djs.remove(dj).is_some();
-        there
-            .then_some(())
-            .ok_or_else(|| format!("{name} has no dj {dj}; radioctl dj list {name} shows those there are"))
+        there.then_some(()).ok_or_else(|| {
+            format!("{name} has no dj {dj}; radioctl dj list {} shows those there are", shell::quote(name))
+        })
     });
     deleted.await.map(drop)
 }
@@ -76,7 +77,12 @@ pub(super) async fn take_over(raft: &RaftHandle, asker: &Asker, name: &MountName
         let dj = match mount.djs.get(user) {
             Some(dj) if dj.may_send(now_ms) => user,
             None if user == mount.username => "",
-            _ => return Err(format!("{user} may not send to {name} now; radioctl dj list {name} shows who may")),
+            _ => {
+                return Err(format!(
+                    "{user} may not send to {name} now; radioctl dj list {} shows who may",
+                    shell::quote(name)
+                ));
+            }
         };
         mount.takeover = Some(Takeover::after(mount.takeover.as_ref(), dj, now_ms));
         Ok(())

@@ -6,6 +6,7 @@ use autoradio_machine::{
     TxnRequest, put_file_piece,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
+use autoradio_text::shell;
 use tonic::Status;
 
 use super::error::from_raft;
@@ -96,8 +97,10 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Resu
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
-        let why =
-            format!("it is a fallback of {mount}; give that another first: radioctl edit-mount {mount} --fallback …");
+        let why = format!(
+            "it is a fallback of {mount}; give that another first: radioctl edit-mount {} --fallback …",
+            shell::quote(mount)
+        );
         return Err(Status::failed_precondition(why));
     }
     propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;

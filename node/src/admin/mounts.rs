@@ -5,6 +5,7 @@ use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
     RangeRequest, Response as Answer, Revision, TxnRequest,
 };
+use autoradio_text::shell;
 use bytes::Bytes;
 use tonic::Status;
 
@@ -57,7 +58,7 @@ pub(super) async fn create(raft: &RaftHandle, asker: &Asker, name: &MountName, m
     if transact(raft, asker, txn).await? {
         return Ok(());
     }
-    Err(Status::already_exists(format!("{name} exists already; radioctl show-mount {name} shows it")))
+    Err(Status::already_exists(format!("{name} exists already; radioctl show-mount {} shows it", shell::quote(name))))
 }
 
 /// Deletes a mount; its source's lease goes with it.

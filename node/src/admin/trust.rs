@@ -12,6 +12,7 @@ use autoradio_proto::admin::{
     SecureReply, SecureRequest, TokenInfo,
     trust_server::{Trust, TrustServer},
 };
+use autoradio_text::shell;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
@@ -124,7 +125,7 @@ fn advice(catalog: &Catalog, member: &Member, is_silent: bool) -> Option<String>
         ));
     }
     is_silent.then(|| {
-        format!("{who} does not answer: start autoradio-node there, or remove it if it is gone for good: radioctl node remove {who}")
+        format!("{who} does not answer: start autoradio-node there, or remove it if it is gone for good: radioctl node remove {}", shell::quote(&who))
     })
 }
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
 
 use autoradio_machine::Setting;
+use autoradio_text::shell;
 use clap::{Arg, Args, Command, error::ErrorKind};
 use toml::{Table, Value};
 
@@ -58,7 +59,10 @@ fn word(value: &Value) -> Result<String, String> {
 /// Here, and not with the whole command line, where nobody knows any more that it came from this file.
 fn check(name: &str, word: String) -> Result<String, String> {
     if Setting::named(name).is_ok() {
-        return Err(format!("all nodes share it; take it out here, and run: radioctl cluster set {name} {word}"));
+        return Err(format!(
+            "all nodes share it; take it out here, and run: radioctl cluster set {name} {}",
+            shell::quote(&word)
+        ));
     }
     if !options().get_arguments().any(|option| option.get_long() == Some(name)) {
         return Err("there is no such setting; autoradio-node run --help lists them".into());

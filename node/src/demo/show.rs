@@ -8,6 +8,7 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_process::open_files::{self, DEFAULT_MAX_CLIENTS, Places};
+use autoradio_text::sanitize;
 use crossterm::{cursor, event, execute, queue, terminal};
 use tokio::{
     sync::mpsc,
@@ -55,7 +56,7 @@ pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
     let result = show.play(seconds.map(Duration::from_secs)).await;
     let sum = show.table().sum(show.deaths);
     show.close().await;
-    println!("{sum}");
+    println!("{}", sanitize::line(&sum));
     result
 }
 
@@ -126,7 +127,9 @@ impl Show {
                 said = Some(Instant::now());
                 println!(
                     "{}",
-                    self.table().lines().into_iter().filter(|l| !l.is_empty()).collect::<Vec<_>>().join(" | ")
+                    sanitize::line(
+                        &self.table().lines().into_iter().filter(|l| !l.is_empty()).collect::<Vec<_>>().join(" | ")
+                    )
                 );
             }
             if let (false, Some(limit)) = (on_terminal, limit) {
@@ -276,7 +279,7 @@ fn draw(lines: &[String]) -> std::io::Result<()> {
     let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", front(LISTENERS_NODE));
     let keys = "k kills the origin, r starts it again, d drains it, q ends";
     for line in [play.as_str(), keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
-        write!(out, "{line}\r\n")?;
+        write!(out, "{}\r\n", sanitize::line(line))?;
     }
     out.flush()
 }

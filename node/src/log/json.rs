@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use autoradio_text::{redact, sanitize};
 use serde_json::{Map, Value};
 use tracing::{
     Event, Subscriber,
@@ -22,9 +23,14 @@ pub(super) struct Objects;
 
 /// An object with these fields, and the end of its line.
 pub(super) fn line(level: &str, target: &str, mut fields: Map<String, Value>) -> String {
+    for value in fields.values_mut() {
+        if let Value::String(text) = value {
+            *text = redact::urls_in(text);
+        }
+    }
     let now = jiff::Timestamp::now().to_string();
     fields.extend(OWN.into_iter().zip([now.as_str(), level, target]).map(|(name, value)| (name.into(), value.into())));
-    format!("{}\n", Value::Object(fields))
+    sanitize::json(&Value::Object(fields).to_string()) + "\n"
 }
 
 impl<S, N> FormatEvent<S, N> for Objects

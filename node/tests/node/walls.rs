@@ -17,7 +17,7 @@ const WALLS: [(&str, &[&str]); 19] = [
     ("raft-store", &["machine", "watched"]),
     ("node/media", &["text"]),
     ("node/policy", &["machine", "text"]),
-    ("node/process", &[]),
+    ("node/process", &["text"]),
     ("node/cluster", &["machine", "policy", "process", "proto", "store", "text", "watched"]),
     ("node/dns", &["policy", "process", "watched"]),
     ("node/etcd", &["bolt", "cluster", "machine", "policy", "process", "proto", "store", "watched"]),

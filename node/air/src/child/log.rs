@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use autoradio_text::sanitize;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// The longest line kept; more of it is left out.
@@ -40,7 +41,7 @@ pub(crate) async fn follow(program: &'static str, mut pipe: impl AsyncRead + Unp
 }
 
 fn say(program: &str, line: &[u8], last: &LastLine) {
-    let text: String = String::from_utf8_lossy(line).chars().filter(|c| !c.is_control()).collect();
+    let text: String = String::from_utf8_lossy(line).chars().filter(|c| !sanitize::is_unsafe(*c)).collect();
     let text = text.trim();
     if !text.is_empty() {
         tracing::debug!(program, "{text}");

@@ -13,6 +13,7 @@ use autoradio_policy::{
     response_heads::{Refuse, head_of_file},
 };
 use autoradio_proto::peer::Fetch;
+use autoradio_text::shell;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
@@ -172,7 +173,8 @@ async fn listed(
         {
             let mount = live.name();
             let why = format!(
-                "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {mount} --hls-aac transcodes it"
+                "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {} --hls-aac transcodes it",
+                shell::quote(mount)
             );
             return Err(Refuse::Other(404, why));
         }

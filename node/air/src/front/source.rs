@@ -9,7 +9,7 @@ use autoradio_policy::{
     sender_messages::{SWITCHED, sender_of},
     takeover::{is_same_sender, may_return},
 };
-use autoradio_text::Title;
+use autoradio_text::{Title, sanitize};
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
 use tokio::{io::AsyncWriteExt, sync::mpsc, time::timeout};
@@ -199,7 +199,7 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
         node: ctx.raft.node_id(),
         content_type,
         source: request.from.ip().to_string(),
-        user_agent: head.user_agent().chars().filter(|c| !c.is_control()).take(200).collect(),
+        user_agent: head.user_agent().chars().filter(|c| !sanitize::is_unsafe(*c)).take(200).collect(),
         ice: head.ice(),
         since_ms: Some(ctx.peers.keyring().time().now_ms()),
         priority: sender.priority,

@@ -9,6 +9,7 @@ use autoradio_proto::peer::{
     ClockReply, ClockRequest, JoinMember, JoinReply, JoinRequest, join_client::JoinClient, join_server::Join,
 };
 use autoradio_store::ConsensusError;
+use autoradio_text::shell;
 use futures_util::future::BoxFuture;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
@@ -294,8 +295,10 @@ fn not_added(request: &JoinRequest, cluster_id: ClusterId) -> Status {
     let (name, urls) = (&request.name, request.peer_urls.join(","));
     Status::failed_precondition(format!(
         "error validating peerURLs: member count is unequal: {name} at {urls} has not been added to cluster {}; \
-         on one of its members run: etcdctl member add {name} --peer-urls={urls}",
-        hex_id(cluster_id)
+         on one of its members run: etcdctl member add {} --peer-urls={}",
+        hex_id(cluster_id),
+        shell::quote(name),
+        shell::quote(&urls)
     ))
 }
 

@@ -94,7 +94,7 @@ proptest::proptest! {
                 _ => {}
             }
         }
-        let clean = |text: &str| text.chars().filter(|c| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}')).collect::<String>();
+        let clean = |text: &str| text.chars().filter(|c| !autoradio_text::sanitize::is_unsafe(*c) && !matches!(c, '\u{fffe}' | '\u{ffff}')).collect::<String>();
         proptest::prop_assert_eq!(found.get("stream-name").cloned().unwrap_or_default(), clean(&title));
         proptest::prop_assert_eq!(found.get("stream-description").cloned().unwrap_or_default(), clean(&description));
     }
