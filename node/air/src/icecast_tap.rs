@@ -207,6 +207,21 @@ mod tests {
     }
 
     #[test]
+    fn a_title_that_an_older_origin_did_not_clean_reaches_icecast_clean() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
+        let live = on_air.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, on_air.clone());
+        append(&live, 1, 0x90);
+        assert!(tap.join(&live).is_some() && tap.read(&live).is_some());
+        let (position, data) = (Position { epoch: 1, seq: 2 }, Bytes::from_static(b"a';StreamUrl='b\r\n"));
+        live.append(vec![Frame { position, kind: FrameKind::Title, duration_us: 0, data }], None).unwrap();
+        let Some(Next::Title(title)) = tap.read(&live) else { panic!("the title is next") };
+        assert_eq!(title.text(), "a’;StreamUrl=’b");
+        assert_eq!(tap.join(&live).unwrap().title, title);
+    }
+
+    #[test]
     fn without_a_hold_a_source_may_still_pause_between_its_frames() {
         let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
         let live = on_air.open(&name, &Catalog::default());
