@@ -69,6 +69,8 @@ pub(super) fn routes(pages: Pages) -> Router {
     Router::new()
         .route("/", get(web::index))
         .route("/player.js", get(web::player))
+        // Our own pages use this path, because a mount of an earlier release may have the other.
+        .route("/static/player.js", get(web::player))
         .route("/player.html", get(web::frame))
         .route("/status.json", get(status_json))
         .route("/status-json.xsl", get(icecast_json))

@@ -57,6 +57,7 @@ async fn the_players_frame_may_stand_in_other_sites_and_nothing_else() {
         assert_eq!((allows, !headers.contains_key("x-frame-options")), (may, may), "{path}");
     }
     let (_, headers, script) = get_from(&pages(), "/player.js").await;
+    assert_eq!(get_from(&pages(), "/static/player.js").await.2, script);
     assert!(headers["content-type"].to_str().unwrap().starts_with("text/javascript") && !script.contains("innerHTML"));
 }
 
