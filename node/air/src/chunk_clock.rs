@@ -7,6 +7,7 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_policy::fallback;
+use imbl::ordmap::DiffItem;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
@@ -23,12 +24,17 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     let mut due: BTreeMap<MountName, Instant> = BTreeMap::new();
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut catalogs = ctx.raft.watch_catalog();
+    let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
     loop {
         tokio::select! {
             _ = tick.tick() => turn(ctx, &mut due),
             // At once: a mount that was deleted and made anew must not begin with what was there before.
-            Ok(()) = catalogs.changed() => turn(ctx, &mut due),
+            Ok(()) = catalogs.changed() => {
+                let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
+                if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
+                    turn(ctx, &mut due);
+                }
+            }
             () = stop.cancelled() => return,
         }
     }

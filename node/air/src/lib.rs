@@ -21,6 +21,7 @@ mod icecast;
 mod icecast_state;
 mod icecast_tap;
 mod metrics;
+mod mount_index;
 pub mod onair;
 mod origin;
 mod problems;

@@ -21,8 +21,7 @@ impl Problems {
     pub(crate) fn raise(&self, sentence: &str) -> Problem {
         tracing::warn!("{sentence}");
         let sentence = Arc::from(sentence);
-        self.0.lock().expect(UNPOISONED).retain(|shown| shown.strong_count() > 0);
-        self.0.lock().expect(UNPOISONED).push(Arc::downgrade(&sentence));
+        add(&mut self.0.lock().expect(UNPOISONED), &sentence);
         Problem { _sentence: sentence }
     }
 
@@ -31,5 +30,28 @@ impl Problems {
     pub fn all(&self) -> Vec<String> {
         let text = |shown: &Weak<str>| Some(shown.upgrade()?.to_string());
         self.0.lock().expect(UNPOISONED).iter().filter_map(text).take(TOLD_MAX).collect()
+    }
+}
+
+/// Cleared problems are removed only when the list would have to grow, so that adding one takes constant time on average.
+fn add(list: &mut Vec<Weak<str>>, sentence: &Arc<str>) {
+    if list.len() == list.capacity() {
+        list.retain(|shown| shown.strong_count() > 0);
+        list.reserve(list.len());
+    }
+    list.push(Arc::downgrade(sentence));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cleared_problems_are_neither_shown_nor_kept() {
+        let problems = Problems::default();
+        let _standing = problems.raise("standing");
+        (0..1_000).for_each(|_| drop(problems.raise("cleared")));
+        assert_eq!(problems.all(), ["standing"]);
+        assert!(problems.0.lock().unwrap().len() < 10);
     }
 }

@@ -49,12 +49,12 @@ pub(crate) fn start(context: &Context) {
 async fn copy(ctx: &Context, stop: CancellationToken) {
     let (mut followers, mut followed) = (BTreeMap::new(), Followed::default());
     let mut views = ctx.view.watch();
-    let mut names = ctx.on_air.watch_names();
+    let mut logs = ctx.on_air.watch_logs();
     loop {
         reconcile(ctx, &mut followed, &mut followers);
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
-            _ = names.changed() => {}
+            _ = logs.changed() => {}
             () = stop.cancelled() => return,
         }
     }

@@ -1,6 +1,7 @@
 //! What is heard of a mount while no source sends: frames of another mount, files, or silence, put into its log as if a source had sent
 //! them. So they are the same on every node, and listeners notice nothing but another programme.
 
+mod candidates;
 mod feed;
 mod playlist;
 mod reconciler;

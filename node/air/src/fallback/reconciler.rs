@@ -1,23 +1,26 @@
-//! Looks for mounts without a source whose fallback this node has to see to.
+//! Starts the fallback of each mount that has no source, when it is this node's turn.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Mount, MountName, SharedMap};
-use autoradio_policy::fallback;
+use autoradio_machine::{Catalog, Fallback, Mount, MountName};
+use autoradio_policy::{ClusterView, fallback};
 use tokio::{
     task::JoinHandle,
-    time::{MissedTickBehavior, interval},
+    time::{Instant, MissedTickBehavior, interval},
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
+    candidates::Candidates,
     stand_in::stand_in,
     vacancy::{Vacancy, VacancyClock},
 };
-use crate::origin::Claims;
+use crate::{context::Context, origin::Claims};
 
-/// How often it is looked.
+/// How often the mounts that are in use are checked.
 const EVERY: Duration = Duration::from_millis(100);
+/// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
+const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
 /// The second node waits so much longer than the first, the third twice as much: one claim is enough.
 const APART: Duration = Duration::from_millis(400);
 
@@ -27,45 +30,73 @@ struct StandIn {
     _stop: DropGuard,
 }
 
-/// Keeps looking until `stop`.
+#[derive(Default)]
+struct Reconciler {
+    candidates: Candidates,
+    clocks: BTreeMap<MountName, VacancyClock>,
+    running: BTreeMap<MountName, StandIn>,
+}
+
+/// Runs until `stop`.
 pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let ctx = claims.context();
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut mounts, mut with_fallback) = (SharedMap::default(), Vec::new());
-    let (mut clocks, mut running) = (BTreeMap::<_, VacancyClock>::new(), BTreeMap::new());
+    let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
     loop {
         tokio::select! {
-            _ = tick.tick(), if !with_fallback.is_empty() => {}
+            _ = tick.tick() => {}
             changed = catalogs.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return,
         }
-        let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
-        if !catalog.mounts.ptr_eq(&mounts) {
-            mounts = catalog.mounts.clone();
-            let has_one = |(_, mount): &(&MountName, &Arc<Mount>)| !mount.fallback.is_empty();
-            with_fallback = mounts.iter().filter(has_one).map(|(name, mount)| (name.clone(), mount.clone())).collect();
-            clocks.retain(|name, _| mounts.get(name).is_some_and(|mount| !mount.fallback.is_empty()));
+        let catalog = ctx.raft.catalog();
+        reconciler.poll(claims, &catalog, &stop);
+        if catalog.revision != searched_revision && Instant::now() >= next_search {
+            searched_revision = ctx.raft.read(|machine| {
+                reconciler.candidates.find_renditions(|file, mount| machine.rendition(file, mount).is_some());
+                machine.revision().min(catalog.revision)
+            });
+            next_search = Instant::now() + RENDITIONS_EVERY;
         }
-        running.retain(|name, stand_in: &mut StandIn| {
-            !stand_in.task.is_finished() && with_fallback.iter().any(|(other, _)| other == name)
-        });
-        for (name, mount) in &with_fallback {
-            let (clock, now) = (clocks.entry(name.clone()).or_default(), ctx.on_air.clock().now());
-            if running.contains_key(name) {
-                clock.stands_in(fallback::after(mount), now);
+    }
+}
+
+impl Reconciler {
+    fn poll(&mut self, claims: &Claims, catalog: &Catalog, stop: &CancellationToken) {
+        let ctx = claims.context();
+        let (view, logs, now) = (ctx.view.now(), ctx.on_air.all(), ctx.on_air.clock().now());
+        self.running.retain(|_, stand_in| !stand_in.task.is_finished());
+        for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
+            let Some(mount) = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty()) else {
+                self.clocks.remove(&name);
+                self.running.remove(&name);
+                continue;
+            };
+            let (clock, after) = (self.clocks.entry(name.clone()).or_default(), fallback::after(mount));
+            if self.running.contains_key(&name) {
+                clock.stands_in(after, now);
                 continue;
             }
-            let Some(vacant) = clock.look(Vacancy::of(ctx, &view, &catalog, name), now) else { continue };
-            let Some(turn) = fallback::turn(&view, name) else { continue };
-            if vacant >= fallback::after(mount) + APART * turn {
-                clock.stands_in(fallback::after(mount), now);
-                let (claims, name, stop) = (claims.clone(), name.clone(), stop.child_token());
+            let Some(vacant) = clock.look(Vacancy::of(ctx, &view, catalog, &name), now) else { continue };
+            if !self.candidates.has_rendition(&name) && !has_stream_to_play(ctx, &view, catalog, &name, mount) {
+                clock.has_nothing_to_play(after);
+            } else if fallback::turn(&view, &name).is_some_and(|turn| vacant >= after + APART * turn) {
+                clock.stands_in(after, now);
+                let (claims, stop) = (claims.clone(), stop.child_token());
                 let own = (name.clone(), stop.clone());
                 let task = ctx.tasks.spawn(async move { stand_in(&claims, &own.0, own.1).await });
-                running.insert(name, StandIn { task, _stop: stop.drop_guard() });
+                self.running.insert(name, StandIn { task, _stop: stop.drop_guard() });
             }
         }
     }
+}
+
+/// Whether one of the mount's fallbacks other than a file may have audio. Silence needs a log that shows the format.
+fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
+    mount.fallback.iter().any(|fallback| match fallback {
+        Fallback::Mount(other) => fallback::has_source(view, catalog, other),
+        Fallback::Silence => ctx.on_air.get(name).is_some_and(|live| live.newest().is_some()),
+        Fallback::File(_) => false,
+    })
 }

@@ -45,19 +45,27 @@ impl Vacancy {
 pub(super) struct VacancyClock {
     /// When it was looked at last, and how long it had lasted then.
     last: Option<(Duration, Duration)>,
+    /// The most that the next look may count.
+    cap: Option<Duration>,
 }
 
 impl VacancyClock {
     /// How long it has lasted; `None` where there is a source.
     pub(super) fn look(&mut self, vacancy: Vacancy, now: Duration) -> Option<Duration> {
         let counted = self.last.map(|(at, lasted)| lasted.saturating_add(now.saturating_sub(at)));
+        let cap = self.cap.take().unwrap_or(Duration::MAX);
         let lasted = match vacancy {
             Vacancy::None => None,
             Vacancy::For(time) => Some(time),
-            Vacancy::Seen => Some(counted.unwrap_or_default()),
+            Vacancy::Seen => Some(counted.unwrap_or_default().min(cap)),
         };
         self.last = lasted.map(|lasted| (now, lasted));
         lasted
+    }
+
+    /// No fallback has audio. The count stops at `after`, so that the nodes still take turns when one gets audio much later.
+    pub(super) fn has_nothing_to_play(&mut self, after: Duration) {
+        self.cap = Some(after);
     }
 
     /// This node stands in, or tries to. When that ends, who asked for the place is given a moment to take it, or another stand-in
@@ -83,6 +91,17 @@ mod tests {
         assert_eq!(clock.look(Vacancy::Seen, s(135)), Some(s(45)));
         assert_eq!(clock.look(Vacancy::None, s(136)), None);
         assert_eq!(clock.look(Vacancy::Seen, s(140)), Some(s(0)), "the next one begins anew");
+    }
+
+    #[test]
+    fn nodes_take_turns_after_a_long_idle_time() {
+        let mut clock = VacancyClock::default();
+        clock.look(Vacancy::Seen, s(0));
+        clock.has_nothing_to_play(s(2));
+        assert_eq!(clock.look(Vacancy::Seen, s(1)), Some(s(1)));
+        clock.has_nothing_to_play(s(2));
+        assert_eq!(clock.look(Vacancy::Seen, s(3_600)), Some(s(2)));
+        assert_eq!(clock.look(Vacancy::Seen, s(3_601)), Some(s(3)));
     }
 
     #[test]

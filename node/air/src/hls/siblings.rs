@@ -10,16 +10,24 @@ use autoradio_process::backoff::jittered;
 use bytes::Bytes;
 use tokio::time::sleep;
 
-use crate::context::Context;
+use crate::{context::Context, mount_index::Mounts};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Never returns.
 pub(super) async fn keep(ctx: &Context) {
+    let mut settled = Mounts::new();
     loop {
         sleep(jittered(LOOK_EVERY)).await;
         let catalog = ctx.raft.catalog();
-        for change in if ctx.raft.leads() { sibling_changes(&catalog) } else { Vec::new() } {
+        if !ctx.raft.leads() || catalog.mounts.ptr_eq(&settled) {
+            continue;
+        }
+        let changes = sibling_changes(&catalog);
+        if changes.is_empty() {
+            settled = catalog.mounts.clone();
+        }
+        for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
                 tracing::info!(%error, "a mount's sibling in AAC is left for later");
                 break;

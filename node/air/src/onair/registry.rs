@@ -22,7 +22,7 @@ const UNPOISONED: &str = "nothing panics while it holds the registry";
 #[derive(Clone, Debug, Default)]
 pub struct OnAir {
     mounts: Arc<RwLock<BTreeMap<MountName, Arc<LiveMount>>>>,
-    names: Arc<watch::Sender<BTreeSet<MountName>>>,
+    changed: watch::Sender<()>,
     kept_up: Arc<watch::Sender<BTreeSet<MountName>>>,
     heard_beside: Arc<RwLock<BTreeMap<MountName, u32>>>,
     sealed: watch::Sender<()>,
@@ -80,7 +80,7 @@ impl OnAir {
         }
         let live = Arc::new(LiveMount::new(name.clone(), created, self.clock.clone()));
         let former = mounts.insert(name.clone(), live.clone());
-        self.names.send_replace(mounts.keys().cloned().collect());
+        self.changed.send_replace(());
         drop(mounts);
         if let Some(former) = former {
             former.end();
@@ -95,7 +95,7 @@ impl OnAir {
         let live = self.open(name, catalog);
         let listening = live.listen();
         if live.listeners() == 1 {
-            self.names.send_modify(|_| {});
+            self.changed.send_replace(());
         }
         listening
     }
@@ -106,10 +106,10 @@ impl OnAir {
         self.mounts.read().expect(UNPOISONED).values().cloned().collect()
     }
 
-    /// The mounts with a log here, as they come and go.
+    /// Notifies when a log is added or removed, or gets its first listener.
     #[must_use]
-    pub fn watch_names(&self) -> watch::Receiver<BTreeSet<MountName>> {
-        self.names.subscribe()
+    pub fn watch_logs(&self) -> watch::Receiver<()> {
+        self.changed.subscribe()
     }
 
     /// The mounts whose logs go on here, by a source or as copies: not those of which only a piece is left.
@@ -133,7 +133,7 @@ impl OnAir {
     pub fn set_heard_beside(&self, mounts: BTreeMap<MountName, u32>) {
         let known = std::mem::replace(&mut *self.heard_beside.write().expect(UNPOISONED), mounts.clone());
         if !known.keys().eq(mounts.keys()) {
-            self.names.send_modify(|_| {});
+            self.changed.send_replace(());
         }
     }
 
@@ -175,7 +175,7 @@ impl OnAir {
         if mounts.get(live.name()).is_some_and(|known| Arc::ptr_eq(known, live)) {
             mounts.remove(live.name());
         }
-        self.names.send_replace(mounts.keys().cloned().collect());
+        self.changed.send_replace(());
     }
 
     /// Forgets a log that nobody has but the caller. A source or listener that found it a moment ago and is not counted
@@ -186,7 +186,7 @@ impl OnAir {
         let unused = Arc::strong_count(live) <= 2;
         if unused {
             mounts.remove(live.name());
-            self.names.send_replace(mounts.keys().cloned().collect());
+            self.changed.send_replace(());
         }
         unused
     }

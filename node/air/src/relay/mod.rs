@@ -12,6 +12,7 @@ mod connection;
 mod error;
 mod fetch;
 mod hls;
+mod index;
 mod pull;
 mod reconciler;
 mod stalled_playlists;

@@ -1,8 +1,8 @@
 //! Looks for mounts that are fetched from elsewhere, and that nobody fetches: when it is this node's turn, it does.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin, Relay, SharedMap};
+use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
 use autoradio_policy::{
     ClusterView,
     fallback::{DEAD_AIR, is_heard},
@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::pull::pull;
+use super::{index::Relays, pull::pull};
 use crate::{context::Context, onair::LiveMount, origin::Claims};
 
 /// How often it is looked.
@@ -47,7 +47,7 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut mounts, mut relays) = (SharedMap::default(), BTreeMap::new());
+    let mut relays = Relays::default();
     let (mut vacant_since, mut pulled) = (BTreeMap::new(), BTreeMap::new());
     let mut ticks = 0_u32;
     loop {
@@ -57,15 +57,14 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
             () = stop.cancelled() => return,
         }
         let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
-        if !catalog.mounts.ptr_eq(&mounts) {
-            mounts = catalog.mounts.clone();
-            let relay = |(name, mount): (&MountName, &Arc<Mount>)| Some((name.clone(), mount.relay.clone()?));
-            relays = mounts.iter().filter_map(relay).collect();
-            vacant_since.retain(|name, _| relays.contains_key(name));
-        }
-        pulled
-            .retain(|name, pulled: &mut Pulled| !pulled.task.is_finished() && relays.get(name) == Some(&pulled.relay));
-        for (name, relay) in relays.iter().filter(|(name, _)| !pulled.contains_key(*name)).collect::<Vec<_>>() {
+        relays.update(&catalog.mounts);
+        let relay_of = |name: &MountName| catalog.mounts.get(name)?.relay.as_ref();
+        pulled.retain(|name, pulled: &mut Pulled| !pulled.task.is_finished() && relay_of(name) == Some(&pulled.relay));
+        let look_elsewhere = ticks.is_multiple_of(ELSEWHERE_TICKS);
+        let due = relays.due(&view, &catalog, &ctx.on_air.with_listeners());
+        vacant_since.retain(|name, _| due.contains(name));
+        for name in &due {
+            let Some(relay) = relay_of(name).filter(|_| !pulled.contains_key(name)) else { continue };
             let gone = match holder(ctx, &view, &catalog, name) {
                 Holder::Living => {
                     vacant_since.remove(name);
@@ -76,7 +75,6 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
             };
             let now = ctx.on_air.clock().now();
             let vacant = now.saturating_sub(*vacant_since.entry(name.clone()).or_insert(now));
-            let look_elsewhere = ticks.is_multiple_of(ELSEWHERE_TICKS);
             let turn = match relay.on_demand {
                 false => turn(&view, name, gone),
                 // Who has a listener that waits need not be told of him first.

@@ -25,7 +25,11 @@ use super::{
     claim::{claim, give_back, release},
     run::run,
 };
-use crate::{context::Context, origin::Claims};
+use crate::{
+    context::Context,
+    mount_index::{Dependents, Mounts, changes},
+    origin::Claims,
+};
 
 /// How often it is looked.
 const EVERY: Duration = Duration::from_millis(250);
@@ -52,6 +56,10 @@ struct Held {
 /// What the keeper knows.
 #[derive(Default)]
 struct Keeper {
+    /// The mounts that `outputs` was built from.
+    mounts: Mounts,
+    /// The transcoding mounts, by source.
+    outputs: Dependents,
     held: Vec<Held>,
     /// Jobs that are to end, until they have.
     ending: Vec<(Job, JoinHandle<Result<(), String>>)>,
@@ -70,9 +78,9 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut keeper = Keeper::default();
     loop {
-        let is_idle = keeper.is_idle(&ctx.raft.catalog());
+        keeper.index(&ctx.raft.catalog());
         tokio::select! {
-            _ = tick.tick(), if !is_idle => {}
+            _ = tick.tick(), if !keeper.is_idle() => {}
             changed = catalogs.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return keeper.end().await,
         }
@@ -82,10 +90,22 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
 }
 
 impl Keeper {
+    fn index(&mut self, catalog: &Catalog) {
+        for change in changes(&self.mounts, &catalog.mounts) {
+            self.outputs.update(&change, |mount| mount.transcode.as_ref().map(|made| &made.source));
+        }
+        self.mounts = catalog.mounts.clone();
+    }
+
     /// Whether there is nothing to do until the store changes.
-    fn is_idle(&self, catalog: &Catalog) -> bool {
-        let nothing_held = self.held.is_empty() && self.ending.is_empty();
-        nothing_held && !catalog.mounts.values().any(|mount| mount.transcode.is_some())
+    fn is_idle(&self) -> bool {
+        self.held.is_empty() && self.ending.is_empty() && self.outputs.is_empty()
+    }
+
+    /// Whether the source of any transcoding mount has a claim or a log. If not, the mounts need not be searched for vacancies.
+    fn has_input(&self, view: &ClusterView) -> bool {
+        let logs = view.loads.values().flat_map(|heard| heard.load.mounts.keys());
+        view.catalog.origins.keys().chain(logs).any(|name| self.outputs.of(name).next().is_some())
     }
 
     /// Ends what is not to go on.
@@ -133,16 +153,18 @@ impl Keeper {
         let catalog = ctx.raft.catalog();
         let view = ClusterView { catalog: catalog.clone(), ..ClusterView::clone(&ctx.view.now()) };
         let gone = self.gone(claims, &view, &catalog).await;
-        let is_mine = |name: &MountName| {
-            let ending = self.ending.iter().any(|(job, _)| job.outputs.contains_key(name));
-            ending || self.held.iter().any(|held| held.job.outputs.contains_key(name))
-        };
+        self.index(&catalog);
+        let jobs = self.held.iter().map(|held| &held.job).chain(self.ending.iter().map(|(job, _)| job));
+        let mine: BTreeSet<&MountName> = jobs.flat_map(|job| job.outputs.keys()).collect();
         // What this node has claimed and does not make is of a former life.
-        let is_free = |name: &MountName, node| if node == view.me { !is_mine(name) } else { gone.contains(&node) };
-        let mut vacant = vacancies(&view, is_free);
+        let is_free =
+            |name: &MountName, node| if node == view.me { !mine.contains(name) } else { gone.contains(&node) };
+        let mut vacant = if self.has_input(&view) { vacancies(&view, is_free) } else { Vec::new() };
         // What ends here is free in a moment, and is made by one process with the rest.
-        vacant.retain(|vacancy| !self.ending.iter().any(|(job, _)| job.source == vacancy.job.source));
-        self.vacant_since.retain(|source, _| vacant.iter().any(|vacancy| vacancy.job.source == *source));
+        let ending: BTreeSet<&MountName> = self.ending.iter().map(|(job, _)| &job.source).collect();
+        vacant.retain(|vacancy| !ending.contains(&vacancy.job.source));
+        let sources: BTreeSet<&MountName> = vacant.iter().map(|vacancy| &vacancy.job.source).collect();
+        self.vacant_since.retain(|source, _| sources.contains(source));
         for vacancy in vacant {
             let source = vacancy.job.source.clone();
             let since = *self.vacant_since.entry(source.clone()).or_insert_with(Instant::now);
