@@ -1,5 +1,6 @@
 //! What the node says of itself and of the cluster over HTTP, and to the other nodes.
 
+mod by_mount;
 pub mod exposition;
 pub mod load;
 mod page_cache;

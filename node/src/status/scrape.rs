@@ -13,14 +13,14 @@ use autoradio_policy::{
 use autoradio_store::Role;
 use prometheus_client::{
     metrics::{
-        counter::Counter,
+        counter::ConstCounter,
         family::Family,
         gauge::{ConstGauge, Gauge},
     },
     registry::Registry,
 };
 
-use super::Shared;
+use super::{Shared, by_mount::ByMount};
 use crate::{context::Context, metrics::exposition};
 
 type ByName = Family<Vec<(&'static str, String)>, Gauge>;
@@ -122,18 +122,17 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
 }
 
 fn mounts(registry: &mut Registry, view: &ClusterView) {
-    let (listeners, live, epoch) = (ByName::default(), ByName::default(), ByName::default());
-    let (bitrate, source) = (ByName::default(), ByName::default());
+    let (mut listeners, mut live, mut epoch) = (ByMount::new(), ByMount::new(), ByMount::new());
+    let (mut bitrate, mut source) = (ByMount::new(), ByMount::new());
     let here = view.loads.get(&view.me);
     for name in view.catalog.mounts.keys() {
-        let label = vec![("mount", name.to_string())];
         let log = here.and_then(|heard| heard.load.mounts.get(name));
-        listeners.get_or_create(&label).set(log.map_or(0, |log| i64::from(log.listeners)));
-        live.get_or_create(&label).set(i64::from(log.is_some_and(|log| log.live)));
-        bitrate.get_or_create(&label).set(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s)));
+        listeners.add(name, ConstGauge::new(log.map_or(0, |log| i64::from(log.listeners))));
+        live.add(name, ConstGauge::new(i64::from(log.is_some_and(|log| log.live))));
+        bitrate.add(name, ConstGauge::new(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s))));
         let has_source = view.catalog.origins.get(name).is_some_and(|claim| !claim.origin.is_fallback());
-        source.get_or_create(&label).set(i64::from(has_source));
-        epoch.get_or_create(&label).set(number(log.map_or(0, |log| log.epoch)));
+        source.add(name, ConstGauge::new(i64::from(has_source)));
+        epoch.add(name, ConstGauge::new(number(log.map_or(0, |log| log.epoch))));
     }
     registry.register("mount_listeners", "Listeners of a mount on this node", listeners);
     registry.register("mount_live", "Whether frames of a mount come in on this node", live);
@@ -144,17 +143,17 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
 
 /// Read from the logs themselves: this node's own report may be a second older than the origin's.
 fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
-    let (lag, gaps, reported) = (ByName::default(), Family::<_, Counter>::default(), Logs::of(view));
+    let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), Logs::of(view));
     for name in view.catalog.mounts.keys() {
-        let (label, live) = (vec![("mount", name.to_string())], on_air.get(name));
+        let live = on_air.get(name);
         let at_origin = view.catalog.origins.get(name).and_then(|claim| reported.on(name, claim.origin.node));
         let behind = match (at_origin, live.as_ref().and_then(|live| live.newest())) {
             (Some(there), Some(here)) if there.epoch == here.epoch => there.seq.saturating_sub(here.seq),
             (Some(there), Some(here)) if there.epoch > here.epoch => there.seq,
             _ => 0,
         };
-        lag.get_or_create(&label).set(number(behind));
-        gaps.get_or_create(&label).inc_by(live.map_or(0, |live| live.gaps().into()));
+        lag.add(name, ConstGauge::new(number(behind)));
+        gaps.add(name, ConstCounter::new(live.map_or(0, |live| u64::from(live.gaps()))));
     }
     registry.register(
         "fabric_lag_frames",

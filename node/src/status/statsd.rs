@@ -99,12 +99,15 @@ fn send(client: &StatsdClient, text: &str, air: &autoradio_air::Metrics, before:
 
 /// A name as one part of a path of Graphite's: `/live.ogg` is `live_ogg`.
 fn segment(name: &str) -> String {
-    let part = |byte: u8| match byte {
-        b'.' => "_".to_owned(),
-        plain if plain.is_ascii_alphanumeric() || plain == b'-' => char::from(plain).to_string(),
-        other => format!("__{other:02x}"),
-    };
-    name.trim_start_matches('/').bytes().map(part).collect()
+    let mut part = String::with_capacity(name.len());
+    for byte in name.trim_start_matches('/').bytes() {
+        match byte {
+            b'.' => part.push('_'),
+            plain if plain.is_ascii_alphanumeric() || plain == b'-' => part.push(plain.into()),
+            other => part += &format!("__{other:02x}"),
+        }
+    }
+    part
 }
 
 #[cfg(test)]
