@@ -90,6 +90,10 @@ fn answer(status: &Status) -> String {
         message => sanitize::line(message),
     };
     match status.code() {
+        Code::OutOfRange if message.contains("message length too large") => format!(
+            "the request or its reply exceeds a size limit ({}); use fewer mounts at a time",
+            message.trim_start_matches("Error, ")
+        ),
         Code::Unavailable if !message.contains("majority") => format!("no majority takes changes now: {message}"),
         Code::DeadlineExceeded | Code::Cancelled if !message.contains("majority") => {
             format!("{message} (it may have happened, or there is no majority)")

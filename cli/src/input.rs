@@ -1,19 +1,34 @@
-//! A file that a command is given.
+//! A file that a command is given; `-` is standard input.
 
 use std::{
+    fs::File,
     io::{self, Read},
-    path::{Path, PathBuf},
+    path::Path,
 };
+
+use autoradio_process::input;
 
 use crate::error::CliError;
 
-/// The file, or standard input for `-`.
-pub(crate) fn read(file: &Path) -> Result<Vec<u8>, CliError> {
-    let failed = |error: io::Error| CliError::File { path: PathBuf::from(file), reason: error.to_string() };
+pub(crate) type Input = Box<dyn Read + Send>;
+
+pub(crate) fn open(file: &Path) -> Result<Input, CliError> {
     if file == Path::new("-") {
-        let mut bytes = Vec::new();
-        io::stdin().lock().read_to_end(&mut bytes).map_err(failed)?;
-        return Ok(bytes);
+        return Ok(Box::new(io::stdin()));
     }
-    std::fs::read(file).map_err(failed)
+    Ok(Box::new(File::open(file).map_err(|error| unreadable(file, &error))?))
+}
+
+/// The whole file, unless it has more than `bytes_max`.
+pub(crate) fn read(file: &Path, bytes_max: u64) -> Result<Vec<u8>, CliError> {
+    input::read(open(file)?, bytes_max).map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => {
+            CliError::Usage(format!("{}: {error}; check that it is the right input", file.display()))
+        }
+        _ => unreadable(file, &error),
+    })
+}
+
+pub(crate) fn unreadable(file: &Path, error: &io::Error) -> CliError {
+    CliError::File { path: file.into(), reason: error.to_string() }
 }

@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use autoradio_process::input;
 use autoradio_proto::etcd::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
 use tonic::{
     Code, Request, Response, Status,
@@ -15,8 +16,11 @@ use tonic::{
 
 use crate::{args::LoginArgs, error::CliError};
 
-/// The longest password that is read from a file, in bytes.
+/// The limit for a typed password: eight times the longest password that a node accepts.
 const PASSWORD_BYTES_MAX: u64 = 4_096;
+
+/// The limit for a password file. Only its first line counts, but password managers put notes below it.
+const FILE_BYTES_MAX: u64 = 64 << 10;
 
 /// A user and its password.
 #[derive(Clone)]
@@ -82,9 +86,7 @@ impl Login {
 
 fn from_file(path: &Path) -> Result<String, CliError> {
     let wrong = |reason: String| CliError::NoPassword(format!("{}: {reason}", path.display()));
-    let file = std::fs::File::open(path).map_err(|error| wrong(error.to_string()))?;
-    let mut text = String::new();
-    file.take(PASSWORD_BYTES_MAX).read_to_string(&mut text).map_err(|error| wrong(error.to_string()))?;
+    let text = input::read_text(path, FILE_BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
     let line = text.lines().next().unwrap_or_default();
     if line.is_empty() { Err(wrong("its first line is empty".into())) } else { Ok(line.to_owned()) }
 }
@@ -99,7 +101,11 @@ fn ask(user: &str) -> Result<String, CliError> {
     let asked = write!(stderr, "Password of {}: ", crate::sanitize::line(user));
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let quiet = crossterm::terminal::enable_raw_mode().is_ok();
-    let read = if quiet { raw_line() } else { io::stdin().lock().lines().next().unwrap_or(Ok(String::new())) };
+    let read = if quiet {
+        raw_line()
+    } else {
+        io::stdin().lock().take(PASSWORD_BYTES_MAX).lines().next().unwrap_or(Ok(String::new()))
+    };
     if quiet {
         // Nothing to do about a terminal that stays as it is.
         let _ = crossterm::terminal::disable_raw_mode();

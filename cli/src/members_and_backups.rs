@@ -1,7 +1,7 @@
 //! Who is a member, and what is kept: `node`, `backup`, `restore` and `raft`. By the daemon's socket only.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal, Read, Write},
     path::Path,
     time::Duration,
 };
@@ -13,13 +13,20 @@ use autoradio_proto::{
     },
 };
 use clap::Subcommand;
-use tokio::time::{Instant, timeout, timeout_at};
+use indicatif::ProgressBar;
+use tokio::{
+    sync::mpsc,
+    task::spawn_blocking,
+    time::{Instant, sleep, timeout, timeout_at},
+};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status, transport::Channel};
 
 use crate::{
     command::{Outcome, Session, failed},
     error::{CliError, Effect},
-    input, json, progress,
+    input::{self, Input},
+    json, progress,
     render::{self, Look},
 };
 
@@ -136,21 +143,25 @@ impl Session {
 
     /// `restore FILE`.
     pub(crate) async fn restore(&self, file: &Path) -> Result<Outcome, CliError> {
-        let bytes = input::read(file)?;
-        let bar = progress::waiting("restore");
-        let shown = bar.downgrade();
-        let pieces = (0..bytes.len()).step_by(PIECE_BYTES).map(move |from| {
-            let to = bytes.len().min(from + PIECE_BYTES);
-            match shown.upgrade() {
-                Some(bar) if to == bytes.len() => progress::wait(&bar, "starting the new cluster"),
-                Some(bar) => progress::bytes(&bar, to as u64, bytes.len() as u64),
-                None => {}
-            }
-            Piece { data: bytes[from..to].to_vec().into(), remaining_bytes: 0 }
-        });
-        let ask = async |mut keep: Keep| keep.restore(tokio_stream::iter(pieces)).await;
         let what = format!("restore {}", file.display());
-        let reply: RestoreReply = self.ask_keep(&what, MAKING, ask).await?;
+        // Before connecting: the writer of a pipe may take its time to start, for example to ask for a passphrase.
+        let first = read_piece(file, input::open(file)?).await?;
+        let channel = self.target.connect_to_socket(&what, Instant::now() + MAKING).await?;
+        let (mut keep, (pieces, sent)) = (KeepClient::new(channel), mpsc::channel(1));
+        let bar = progress::waiting("restore");
+        let uploaded = async {
+            upload(file, first, pieces, &bar).await?;
+            progress::wait(&bar, "starting the new cluster");
+            sleep(MAKING).await;
+            Err(late(&what, Effect::Changes, MAKING))
+        };
+        // The daemon answers as soon as it sees that the file is no backup.
+        let reply: RestoreReply = tokio::select! {
+            reply = keep.restore(ReceiverStream::new(sent)) => {
+                reply.map_err(|status| failed(what.clone(), Effect::Changes, status))?.into_inner()
+            }
+            never = uploaded => return never,
+        };
         Ok(self.done(|| render::restored(&reply), || json::Restored::from(reply.clone())))
     }
 
@@ -167,6 +178,39 @@ impl Session {
             Err(_) => Err(late(what, Effect::Changes, limit)),
         }
     }
+}
+
+/// Sends a file, starting with the piece that has been read, until it ends or the daemon stops reading.
+async fn upload(
+    file: &Path,
+    first: (Input, Vec<u8>),
+    to: mpsc::Sender<Piece>,
+    bar: &ProgressBar,
+) -> Result<(), CliError> {
+    let total_bytes = std::fs::metadata(file).map_or(0, |metadata| metadata.len());
+    let ((mut from, mut data), mut sent_bytes) = (first, 0);
+    while !data.is_empty() {
+        sent_bytes += data.len() as u64;
+        let sent = timeout(PIECE_LIMIT, to.send(Piece { data: data.into(), remaining_bytes: 0 })).await;
+        if sent.map_err(|_| late("restore", Effect::Changes, PIECE_LIMIT))?.is_err() {
+            break;
+        }
+        if sent_bytes <= total_bytes {
+            progress::bytes(bar, sent_bytes, total_bytes);
+        }
+        (from, data) = read_piece(file, from).await?;
+    }
+    Ok(())
+}
+
+/// The next piece, which is empty at the end of the file.
+async fn read_piece(file: &Path, mut from: Input) -> Result<(Input, Vec<u8>), CliError> {
+    let read = spawn_blocking(move || {
+        let mut data = Vec::with_capacity(PIECE_BYTES);
+        (&mut from).take(PIECE_BYTES as u64).read_to_end(&mut data)?;
+        Ok((from, data))
+    });
+    read.await.unwrap_or_else(|error| Err(io::Error::from(error))).map_err(|error| input::unreadable(file, &error))
 }
 
 fn late(what: &str, effect: Effect, limit: Duration) -> CliError {

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_process::input;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,
@@ -118,7 +119,7 @@ pub(crate) async fn begin(connector: &TlsConnector, host: &str, stream: TcpStrea
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    std::fs::read(path).map_err(|error| {
+    input::read_file(path, input::PEM_BYTES_MAX).map_err(|error| {
         let hint = if error.kind() == io::ErrorKind::PermissionDenied { "; try sudo" } else { "" };
         CliError::TlsFile { path: path.into(), reason: format!("it cannot be read: {error}{hint}") }
     })

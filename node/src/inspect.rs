@@ -8,7 +8,7 @@ use autoradio_cluster::{
     trust::now_ms,
 };
 use autoradio_policy::doctor::{Certificate, Examination, Probe, Service, probes};
-use autoradio_process::open_files::Places;
+use autoradio_process::{input, open_files::Places};
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
 use futures_util::{StreamExt, future::join_all};
 use rustix::process::{Resource, getrlimit};
@@ -97,7 +97,9 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
 }
 
 async fn file_valid_s(path: &Path) -> Option<(i64, i64)> {
-    valid_s(&CertificateDer::from_pem_slice(&tokio::fs::read(path).await.ok()?).ok()?)
+    let path = path.to_owned();
+    let pem = spawn_blocking(|| input::read_file(path, input::PEM_BYTES_MAX)).await.ok()?.ok()?;
+    valid_s(&CertificateDer::from_pem_slice(&pem).ok()?)
 }
 
 fn valid_s(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {

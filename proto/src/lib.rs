@@ -14,6 +14,12 @@ pub mod peer {
 /// For radioctl.
 pub mod admin {
     tonic::include_proto!("autoradio.admin.v1");
+
+    /// The most mounts in an [`ApplyMountsRequest`]: five times the 10,000 that a cluster is tested with.
+    pub const APPLY_MOUNTS_MAX: usize = 50_000;
+
+    /// The largest encoded [`ApplyMountsRequest`]. The reply has the old and the new values, and must fit radioctl's 64 MiB.
+    pub const APPLY_BYTES_MAX: usize = 16 << 20;
 }
 
 /// For radioctl: who is a member, and what is kept.

@@ -1,8 +1,10 @@
 //! `apply` and `import`: from a file to the mounts that are wanted. The node works out the difference.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use autoradio_proto::admin::{ApplyMountsRequest, MountChange, SettingChange};
+use autoradio_process::input::size;
+use autoradio_proto::admin::{APPLY_BYTES_MAX, ApplyMountsRequest, MountChange, SettingChange};
+use prost::Message;
 use serde_json::{Value, json};
 
 use super::{Ops, import, mounts_file};
@@ -15,9 +17,16 @@ use crate::{
     render,
 };
 
+/// The limit for a mounts file or an `icecast.xml`: 10,000 mounts of 1,600 bytes each.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+/// Added to the timeout for each mount: a slow disk takes a third of a second for a transaction of 64.
+const TIME_PER_MOUNT: Duration = Duration::from_millis(5);
+/// Added to the timeout for each different password, which the node hashes slowly on purpose.
+const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);
+
 impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
-        let mounts = mounts_file::read(&input::read(file)?).map_err(unfit(file))?;
+        let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(unfit(file))?;
         let known_settings = SETTINGS.map(String::from).into();
         self.send("apply", ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false }, &[]).await
     }
@@ -30,14 +39,21 @@ impl Session {
         dry_run: bool,
     ) -> Result<Outcome, CliError> {
         let import::Imported { mounts, notes } =
-            import::read(&input::read(file)?, more, except).map_err(unfit(file))?;
+            import::read(&input::read(file, FILE_BYTES_MAX)?, more, except).map_err(unfit(file))?;
         self.send("import", ApplyMountsRequest { mounts, dry_run, only_new: true, ..Default::default() }, &notes).await
     }
 
     async fn send(&self, what: &str, request: ApplyMountsRequest, notes: &[String]) -> Result<Outcome, CliError> {
+        if request.encoded_len() > APPLY_BYTES_MAX {
+            let limit = size(APPLY_BYTES_MAX as u64);
+            return Err(CliError::Usage(format!(
+                "{what}: the mounts' settings exceed the limit of {limit}; split the file"
+            )));
+        }
         let dry_run = request.dry_run;
         let effect = if dry_run { Effect::Reads } else { Effect::Changes };
-        let reply = self.ask_ops(what, effect, async |mut ops: Ops| ops.apply_mounts(request).await).await?;
+        let patient = Self { timeout: self.timeout + extra_time(&request), ..self.clone() };
+        let reply = patient.ask_ops(what, effect, async |mut ops: Ops| ops.apply_mounts(request).await).await?;
         let written = || {
             let (changes, failure) = (reply.changes.iter().map(object).collect::<Vec<_>>(), some(&reply.failure));
             json!({"dry_run": dry_run, "changes": changes, "unchanged": reply.unchanged, "notes": notes, "failure": failure})
@@ -45,6 +61,12 @@ impl Session {
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
         Ok(Outcome { exit, ..self.done(|| render::applied(&reply, notes, dry_run, self.look), written) })
     }
+}
+
+fn extra_time(request: &ApplyMountsRequest) -> Duration {
+    let given = request.mounts.iter().map(|mount| &mount.password).filter(|password| !password.is_empty());
+    let times = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    TIME_PER_MOUNT * times(request.mounts.len()) + TIME_PER_PASSWORD * times(given.collect::<BTreeSet<_>>().len())
 }
 
 fn unfit(file: &Path) -> impl Fn(String) -> CliError {

@@ -13,6 +13,9 @@ use crate::{
     input, render, sanitize,
 };
 
+/// The limit for a URL on standard input: twice what a node accepts, so that the node explains most mistakes.
+const URL_INPUT_BYTES_MAX: u64 = 4 << 10;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum HookCommand {
     /// Have each event of a kind posted to a URL, as JSON, by one node
@@ -37,7 +40,9 @@ impl Session {
         let (hook, done) = match command {
             HookCommand::Add { event, url } => {
                 let url = match url.as_str() {
-                    "-" => String::from_utf8_lossy(&input::read(Path::new("-"))?).trim().to_owned(),
+                    "-" => {
+                        String::from_utf8_lossy(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?).trim().to_owned()
+                    }
                     url => url.to_owned(),
                 };
                 let ask = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;

@@ -1,8 +1,10 @@
 //! `mounts.toml`: a table for each mount. Its keys are read by `create-mount`'s own definitions, as if they were options. Pure.
 
-use autoradio_proto::admin::{MountSettings, WantedMount};
+use autoradio_process::input;
+use autoradio_proto::admin::{APPLY_MOUNTS_MAX, MountSettings, WantedMount};
 use clap::{Args, Command};
 use toml::{Table, Value};
+use toml_parser::{Source, lexer::TokenKind};
 
 use crate::mount_settings::{Settings, TranscodeArgs};
 
@@ -18,21 +20,55 @@ given is at its default; passwords and djs stay as they are.
 
 Example: radioctl apply -f mounts.toml --dry-run"#;
 
+/// The parser needs up to 150 bytes for each token. 10,000 mounts with 30 settings each have 1.9 million.
+const TOKENS_MAX: usize = 2_500_000;
+/// The parser needs up to 2 KiB for each table, so brackets, braces and the dots of keys are counted separately.
+const TABLES_MAX: usize = 200_000;
+/// The most values in a list. No setting takes more than eight.
+const VALUES_MAX: usize = 1_000;
+
 /// The mounts in a file, or what is wrong with it.
 pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
-    let all: Table = toml::from_slice(bytes).map_err(|error| {
-        let before = bytes.iter().take(error.span().map_or(0, |span| span.start));
+    let text = input::decode(bytes).map_err(|error| error.to_string())?;
+    check_complexity(&text)?;
+    let all: Table = toml::from_str(&text).map_err(|error| {
+        let before = text.as_bytes().iter().take(error.span().map_or(0, |span| span.start));
         format!("line {}: {}", before.filter(|byte| **byte == b'\n').count() + 1, error.message())
     })?;
     // What a program leaves that failed to write it; with --prune, that would be the end of the station.
     if all.is_empty() {
         return Err("it names no mount; see radioctl apply --help".into());
     }
+    check_count(all.len())?;
     let one = |(name, value): (String, Value)| match value {
         Value::Table(table) if name.starts_with('/') => mount(&name, table),
         _ => Err(format!("{name} is no mount; begin each with a line such as [\"/live.mp3\"]")),
     };
     all.into_iter().map(one).collect()
+}
+
+/// Refuses a file that would take the parser too much memory.
+fn check_complexity(text: &str) -> Result<(), String> {
+    let mut tables = 0;
+    for (index, token) in Source::new(text).lex().enumerate() {
+        tables += usize::from(matches!(
+            token.kind(),
+            TokenKind::LeftSquareBracket | TokenKind::LeftCurlyBracket | TokenKind::Dot
+        ));
+        if index >= TOKENS_MAX || tables > TABLES_MAX {
+            return Err(format!(
+                "it has more than the limit of {TOKENS_MAX} TOML tokens, or {TABLES_MAX} tables and lists; check that it is the right file, or split it"
+            ));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_count(mounts: usize) -> Result<(), String> {
+    if mounts > APPLY_MOUNTS_MAX {
+        return Err(format!("it has {mounts} mounts, more than the limit of {APPLY_MOUNTS_MAX}; split it"));
+    }
+    Ok(())
 }
 
 /// One mount, of its table.
@@ -59,7 +95,11 @@ fn options<T: Args>(table: &Table) -> Result<T, String> {
             let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_long).collect();
             return Err(format!("there is no setting {key}; there are {}", known.join(", ")));
         };
-        for value in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        if values.len() > VALUES_MAX {
+            return Err(format!("{key} has more than {VALUES_MAX} values"));
+        }
+        for value in values {
             match value {
                 Value::Boolean(is_set) if !option.get_action().takes_values() => {
                     words.extend(is_set.then(|| format!("--{key}")));
@@ -99,6 +139,29 @@ mod tests {
         assert_eq!((low.transcode.unwrap().bitrate_kbit_per_s, relayed.hold_ms), (Some(64), Some(120_000)));
         let relay = relayed.relay.unwrap();
         assert_eq!((relay.urls, relay.on_demand, relay.allow_private), (vec!["http://a.test/1,2".into()], true, false));
+    }
+
+    #[test]
+    fn files_saved_on_windows_are_read() {
+        let file = "\u{feff}['/a']\r\ntitle = 'Größe'\r\n";
+        for bytes in [file.as_bytes().to_vec(), file.encode_utf16().flat_map(u16::to_le_bytes).collect()] {
+            assert_eq!(read(&bytes).unwrap()[0].settings.clone().unwrap().title.unwrap(), "Größe");
+        }
+        assert!(read(b"['/a']\ntitle = 'Gr\xf6\xdfe'").unwrap_err().contains("line 2 is not UTF-8"));
+    }
+
+    #[test]
+    fn files_that_would_exhaust_memory_or_stack_are_refused() {
+        for (file, said) in [
+            ("\n".repeat(TOKENS_MAX + 1), "TOML tokens"),
+            ("a.".repeat(TABLES_MAX + 1), "tables and lists"),
+            ((0..=APPLY_MOUNTS_MAX).map(|n| format!("['/{n}']\n")).collect(), "50001 mounts"),
+            (format!("['/a']\nfallback = [{}]", "1,".repeat(VALUES_MAX + 1)), "more than 1000 values"),
+            (format!("a = {}", "[".repeat(100_000)), "line 1"),
+        ] {
+            let error = read(file.as_bytes()).unwrap_err();
+            assert!(error.contains(said), "{error}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! socket.
 
 use autoradio_machine::{Caller, Credentials, LogIndex, Machine, MountName, Refusal, Right, Who};
+use autoradio_process::input;
 use axum::http::{
     Extensions, HeaderMap,
     header::{AUTHORIZATION, HeaderName},
@@ -16,8 +17,6 @@ const TOKEN: HeaderName = HeaderName::from_static("token");
 const GATEWAY: HeaderName = HeaderName::from_static("grpcgateway-accept");
 /// The longest token that is looked at: ours are far shorter.
 const TOKEN_BYTES_MAX: usize = 256;
-/// Bytes of the system's list of users that are looked at.
-const PASSWD_BYTES_MAX: usize = 1 << 20;
 
 /// Who is at the admin socket, as an extension of its requests: the kernel says which user of the system it is, and who
 /// may open the socket administers the cluster.
@@ -28,8 +27,8 @@ impl SocketUser {
     /// By the user's number: its name, or the number where it has none.
     #[must_use]
     pub fn of(uid: u32) -> Self {
-        let list = std::fs::read("/etc/passwd").unwrap_or_default();
-        let list = String::from_utf8_lossy(&list[..list.len().min(PASSWD_BYTES_MAX)]).into_owned();
+        let list = input::read_file("/etc/passwd", input::SYSTEM_FILE_BYTES_MAX).unwrap_or_default();
+        let list = String::from_utf8_lossy(&list);
         Self(name_of(&list, uid).unwrap_or_else(|| format!("uid {uid}")))
     }
 }

@@ -7,6 +7,7 @@ pub mod date;
 pub mod fd_bundle;
 pub mod hardware;
 pub mod inherited;
+pub mod input;
 pub mod open_files;
 pub mod pace;
 pub mod port_owner;

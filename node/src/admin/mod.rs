@@ -19,9 +19,12 @@ mod trust;
 pub(crate) use error::from_raft;
 pub(crate) use no_node::ready;
 pub use no_node::{Absent, Presence};
+pub(crate) use ops::authorize_apply;
 pub(crate) use panel::panels;
 
-use autoradio_proto::admin::{admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer};
+use autoradio_proto::admin::{
+    APPLY_BYTES_MAX, admin_server::AdminServer, ops_server::OpsServer, people_server::PeopleServer,
+};
 use tokio::sync::watch;
 
 pub use trust::trust_service;
@@ -35,7 +38,7 @@ pub fn service(context: watch::Receiver<Presence>) -> AdminServer<service::Admin
 /// Doctor, events, hooks and `apply`, for the node behind `context`; it refuses while there is none.
 #[must_use]
 pub fn ops(context: watch::Receiver<Presence>) -> OpsServer<service::AdminService> {
-    OpsServer::new(service::AdminService::new(context))
+    OpsServer::new(service::AdminService::new(context)).max_decoding_message_size(APPLY_BYTES_MAX)
 }
 
 /// Users and the audit log, for the node behind `context`; it refuses while there is none.

@@ -1,7 +1,9 @@
 //! `/etc/default/autoradio` and `/etc/default/etcd`: read here and not by systemd, so that a daemon that runs
 //! can read them again. The form is that of systemd.exec(5): `KEY=value` lines, no shell.
 
-use std::{collections::BTreeMap, io::Read, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf};
+
+use autoradio_process::input;
 
 /// Names the files to read instead, with colons between them; `none` for none.
 const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
@@ -39,16 +41,11 @@ impl EnvironmentFiles {
     }
 
     fn add(&mut self, path: &std::path::Path) {
-        let mut text = String::new();
-        let read = std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-        match read {
+        let text = match input::read_text(path, FILE_BYTES_MAX) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
             Err(error) => return self.complaints.push(format!("{} is not read: {error}", path.display())),
-            Ok(_) if text.len() as u64 > FILE_BYTES_MAX => {
-                return self.complaints.push(format!("{} is not read: over {FILE_BYTES_MAX} bytes", path.display()));
-            }
-            Ok(_) => {}
-        }
+            Ok(text) => text,
+        };
         let mut own = BTreeMap::new();
         for (number, line) in lines(&text) {
             match assignment(&line) {

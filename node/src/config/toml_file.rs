@@ -1,8 +1,9 @@
 //! `/etc/autoradio/autoradio.toml`: this machine's options, under their names. Flags and the environment go before it.
 
-use std::{collections::BTreeMap, fs::File, io::Read, path::Path};
+use std::{collections::BTreeMap, path::Path};
 
 use autoradio_machine::Setting;
+use autoradio_process::input;
 use autoradio_text::shell;
 use clap::{Arg, Args, Command, error::ErrorKind};
 use toml::{Table, Value};
@@ -21,12 +22,10 @@ pub(super) type Variables = BTreeMap<String, String>;
 
 /// Reads the file; one that is not there says nothing.
 pub(super) fn read(path: &Path) -> Result<Variables, String> {
-    let mut text = String::new();
-    let read = match File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)) {
+    let read = match input::read_text(path, FILE_BYTES_MAX) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Variables::new()),
         Err(error) => Err(error.to_string()),
-        Ok(length) if length as u64 > FILE_BYTES_MAX => Err(format!("it has over {FILE_BYTES_MAX} bytes")),
-        Ok(_) => parse(&text),
+        Ok(text) => parse(&text),
     };
     read.map_err(|reason| format!("{}: {reason}", path.display()))
 }

@@ -28,8 +28,9 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let (_, ready) = tokio::sync::watch::channel(Ok(context.clone()));
     let ours = Routes::new(admin::service(ready.clone()))
         .add_service(admin::ops(ready.clone()))
-        .add_service(admin::people(ready));
+        .add_service(admin::people(ready.clone()));
     let grpc = etcd::add_services(ours, &context.etcd).prepare().into_axum_router();
+    let grpc = grpc.layer(from_fn_with_state(ready, admin::authorize_apply));
     let calls = Arc::new(etcd::Calls::new());
     let plain = Router::new()
         .route("/health", get(health::health))

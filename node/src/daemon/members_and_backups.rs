@@ -10,19 +10,11 @@ use autoradio_proto::keep::{
     BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
     Voter, keep_server::Keep,
 };
-use bytes::BytesMut;
-use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Daemon, SetupError};
+use super::{Daemon, SetupError, StartError, backup_upload::Upload};
 use crate::{admin, context::Context};
-
-/// How long a client may take over one piece.
-const PIECE_LIMIT: Duration = Duration::from_secs(60);
-
-/// The largest backup that is taken: the default quota and the state's own overhead, with room.
-const BACKUP_BYTES_MAX: usize = 4 << 30;
 
 /// How long a node that leaves waits for another to lead.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(2);
@@ -94,18 +86,12 @@ impl Keep for KeepService {
     }
 
     async fn restore(&self, request: Request<Streaming<Piece>>) -> Result<Response<RestoreReply>, Status> {
-        let mut pieces = request.into_inner();
-        let mut file = BytesMut::new();
-        loop {
-            let next = timeout(PIECE_LIMIT, pieces.message()).await;
-            let next =
-                next.map_err(|_| Status::deadline_exceeded(format!("no more of the file in {PIECE_LIMIT:?}")))?;
-            let Some(piece) = next? else { break };
-            if file.len() + piece.data.len() > BACKUP_BYTES_MAX {
-                return Err(Status::invalid_argument(format!("a backup has at most {BACKUP_BYTES_MAX} bytes")));
-            }
-            file.extend_from_slice(&piece.data);
+        let upload = Upload::begin(request.into_inner()).await?;
+        // A running node must not spend its memory on a state that it will not use.
+        if let Ok(context) = self.context() {
+            return Err(not_set_up(&StartError::AlreadyMember { cluster_id: context.raft.cluster_id() }.into()));
         }
+        let file = upload.finish().await?;
         let read = tokio::task::spawn_blocking(move || backup::read(&file));
         let state = read.await.map_err(|error| Status::internal(error.to_string()))?;
         let state = state.map_err(|error| Status::invalid_argument(error.to_string()))?;

@@ -1,6 +1,7 @@
 //! A node as a value: started, asked, stopped. Several run in one process in the demo and in tests.
 
 mod ask_to_join;
+mod backup_upload;
 mod client_port;
 mod cluster_tls;
 mod copied_folder_mark;

@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_process::input;
 use hyper_util::rt::TokioIo;
 use tokio::net::{UnixListener, UnixStream};
 use tonic::transport::{Channel, Endpoint};
@@ -19,8 +20,6 @@ const GROUP: &str = "autoradio-admin";
 const MODE: u32 = 0o660;
 /// The owner alone.
 const MODE_ALONE: u32 = 0o600;
-/// Bytes of the system's list of groups that are looked at.
-const GROUPS_BYTES_MAX: usize = 1 << 20;
 
 /// A daemon that was killed a moment ago still answers until the kernel has let go of what it had.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -100,8 +99,8 @@ fn admit(path: &Path, group: Option<u32>) -> Result<(), StartError> {
 
 /// The group's number.
 fn group_id() -> Option<u32> {
-    let list = std::fs::read("/etc/group").ok()?;
-    id_of(&String::from_utf8_lossy(&list[..list.len().min(GROUPS_BYTES_MAX)]), GROUP)
+    let list = input::read_file("/etc/group", input::SYSTEM_FILE_BYTES_MAX).ok()?;
+    id_of(&String::from_utf8_lossy(&list), GROUP)
 }
 
 /// A group's number by its name, in `group(5)`'s format.

@@ -196,6 +196,39 @@ async fn a_backup_is_restored_into_a_new_cluster_and_a_damaged_one_is_refused() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upload_that_never_ends_is_refused_by_its_header() {
+    let mut all = Daemons::start(1).await;
+    let file = backup(&all, 0).await;
+    all.waiting(1).await;
+    for (start, said) in [(Vec::new(), "this is no"), (file, "copy of etcd's database")] {
+        let data = std::iter::once(start).chain(std::iter::repeat(vec![0; 64 << 10]));
+        let pieces = data.map(|data| Piece { data: data.into(), remaining_bytes: 0 });
+        let refused = all.keep(1).restore(tokio_stream::iter(pieces)).await.unwrap_err();
+        assert!(refused.code() == Code::InvalidArgument && refused.message().contains(said), "{refused}");
+    }
+    all.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ten_thousand_mounts_are_applied_in_one_request() {
+    use autoradio_proto::admin::{ApplyMountsRequest, MountSettings, WantedMount, ops_client::OpsClient};
+
+    let all = Daemons::start(1).await;
+    let settings = MountSettings { description: Some("d".repeat(500)), ..MountSettings::default() };
+    let mount = |n| WantedMount { name: format!("/m{n}"), settings: Some(settings.clone()), ..WantedMount::default() };
+    let request = ApplyMountsRequest { mounts: (0..10_000).map(mount).collect(), ..ApplyMountsRequest::default() };
+    let mut ops = OpsClient::new(by_socket(&all.configs[0])).max_decoding_message_size(64 << 20);
+    let reply = ops.apply_mounts(request).await.unwrap().into_inner();
+    assert_eq!((reply.changes.len(), reply.failure.as_str()), (10_000, ""));
+    assert_eq!(all.context(0).raft.catalog().mounts.len(), 10_000);
+
+    let mounts = vec![WantedMount::default(); 50_001];
+    let refused = ops.apply_mounts(ApplyMountsRequest { mounts, ..ApplyMountsRequest::default() }).await.unwrap_err();
+    assert!(refused.message().contains("limit of 50000"), "{refused}");
+    all.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
     let mut all = Daemons::start(3).await;
     put(&all.context(0), "kept", "1").await;

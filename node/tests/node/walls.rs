@@ -31,7 +31,7 @@ const WALLS: [(&str, &[&str]); 19] = [
         ],
     ),
     ("node/send", &["machine", "media", "policy", "process"]),
-    ("cli", &["proto", "send", "text", "watched"]),
+    ("cli", &["process", "proto", "send", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

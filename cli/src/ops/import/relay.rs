@@ -5,22 +5,28 @@ use url::{Host, Url};
 
 use super::xml::{Element, children, is_default, is_true, text};
 
+/// Each upstream is combined with every default one. A node accepts eight URLs for a relay.
+const UPSTREAMS_MAX: usize = 16;
+
 /// The mount that it feeds.
 pub(super) fn local_mount(relay: Element<'_>) -> Option<&str> {
-    let of_mount = || text(relay.parent_element()?, "mount-name");
+    let of_mount = || text(relay.parent_element().filter(|it| it.has_tag_name("mount"))?, "mount-name");
     let remote = || std::iter::once(relay).chain(children(relay, "upstream")).find_map(|it| text(it, "mount"));
     text(relay, "local-mount").or_else(of_mount).or_else(remote)
 }
 
 /// Its settings, by their names in `mounts.toml`.
-pub(super) fn settings(root: Element<'_>, relay: Element<'_>) -> Result<Table, String> {
+pub(super) fn settings(relay: Element<'_>, on_demand_by_default: bool) -> Result<Table, String> {
     let (defaults, mut upstreams): (Vec<_>, Vec<_>) = children(relay, "upstream").partition(is_default);
+    if defaults.len() + upstreams.len() > UPSTREAMS_MAX {
+        return Err(format!("its relay has more than {UPSTREAMS_MAX} upstreams"));
+    }
     if upstreams.is_empty() {
         upstreams.push(relay);
     }
     let urls = upstreams.into_iter().map(|upstream| url(&[&[upstream], &defaults[..], &[relay]].concat()));
     let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or("its relay's server and port make no URL")?;
-    let on_demand = text(relay, "on-demand").or(text(root, "relays-on-demand")).is_some_and(is_true);
+    let on_demand = text(relay, "on-demand").map_or(on_demand_by_default, is_true);
     Ok(Table::from_iter([
         ("relay".into(), urls.iter().map(Url::as_str).collect::<Vec<_>>().into()),
         ("relay-on-demand".into(), on_demand.into()),

@@ -62,3 +62,45 @@ fn what_was_closed_to_listeners_is_not_opened() {
     }
     assert!(read(b"<html/>", &[], &[]).is_err() && read(b"<icecast>", &[], &[]).is_err());
 }
+
+#[test]
+fn encodings_and_small_entities_are_read() {
+    let file = |declared: &str| {
+        format!(
+            "<?xml version='1.0' encoding='{declared}'?><!DOCTYPE icecast [<!ENTITY a 'Рок'><!ENTITY b '&a; FM'>]>\
+             <icecast><mount><mount-name>/a</mount-name><genre>&b;</genre></mount></icecast>"
+        )
+    };
+    let utf_16 = format!("\u{feff}{}", file("UTF-16")).encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let cyrillic = encoding_rs::WINDOWS_1251.encode(&file("windows-1251")).0.into_owned();
+    for bytes in [file("UTF-8").into_bytes(), format!("\u{feff}{}", file("UTF-8")).into_bytes(), utf_16, cyrillic] {
+        let mounts = read(&bytes, &[], &[]).unwrap().mounts;
+        assert_eq!(mounts[0].settings.clone().unwrap().genre.unwrap(), "Рок FM");
+    }
+}
+
+#[test]
+fn files_that_would_expand_without_bound_are_refused() {
+    let each = |count: usize, text: &dyn Fn(usize) -> String| (0..count).map(text).collect::<String>();
+    let entity =
+        |value: &str, uses| format!("<!DOCTYPE a [<!ENTITY e '{value}'>]><icecast>{}</icecast>", "&e;".repeat(uses));
+    let mounts = each(400, &|n| format!("<mount><mount-name>/{n}</mount-name></mount>"));
+    let default = |bytes| {
+        format!("<icecast><mount type='default'><genre>{}</genre></mount>{mounts}</icecast>", "g".repeat(bytes))
+    };
+    for (file, said) in [
+        (entity(&"x".repeat(100_000), 1_000), "entities may expand"),
+        (entity(&"&e;".repeat(100), 1_000), "entities may expand"),
+        (each(300, &|n| format!("<!ENTITY e{n} ''>")), "more than 256 XML entities"),
+        (format!("<icecast{}/>", each(300, &|n| format!(" a{n}=''"))), "more than 256 attributes"),
+        (each(200, &|n| format!("<a xmlns:n{n}='u'>")), "namespaces"),
+        (default(70_000), "default mounts"),
+        (default(60_000), "settings exceed"),
+        (format!("<icecast><relay><mount>/a</mount>{}</relay></icecast>", "<upstream/>".repeat(17)), "upstreams"),
+    ] {
+        let error = read(file.as_bytes(), &[], &[]).unwrap_err();
+        assert!(error.contains(said), "{error}");
+    }
+    let deep = format!("{}{}", "<a>".repeat(50_000), "</a>".repeat(50_000));
+    assert!(imported(&deep, &[]).0.is_empty(), "nesting uses no stack");
+}

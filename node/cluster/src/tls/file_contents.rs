@@ -1,15 +1,13 @@
 //! What the files say at one moment: compared with what they said before to see whether they changed.
 
 use std::{
-    io::Read,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
-use super::{TlsError, TlsFiles};
+use autoradio_process::input;
 
-/// A file of a few hundred CAs is smaller.
-const FILE_BYTES_MAX: u64 = 1 << 20;
+use super::{TlsError, TlsFiles};
 
 /// What the files say at one moment.
 #[derive(Clone, PartialEq, Eq)]
@@ -31,11 +29,7 @@ impl Contents {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
-        .map_err(|source| TlsError::Unreadable { path: path.into(), source })?;
-    Ok(bytes)
+    input::read_file(path, input::PEM_BYTES_MAX).map_err(|source| TlsError::Unreadable { path: path.into(), source })
 }
 
 /// The key's file where everybody on the machine may read it.

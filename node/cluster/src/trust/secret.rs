@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_process::input;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use super::{JoinToken, TokenError};
@@ -68,10 +69,8 @@ fn read_file(path: &Path) -> Result<String, SecretError> {
 }
 
 fn bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
-    let mut text = String::new();
-    let read = from.take(TOKEN_BYTES_MAX).read_to_string(&mut text);
-    read.map_err(|source| SecretError::Read { from: name.into(), source })?;
-    Ok(text)
+    let text = input::read(from, TOKEN_BYTES_MAX).and_then(|bytes| input::decode(&bytes));
+    text.map_err(|source| SecretError::Read { from: name.into(), source })
 }
 
 /// A line that comes through a pipe; `None` where none does. Whoever left standard input open does not stop this process.
@@ -94,7 +93,7 @@ fn ask() -> Result<String, SecretError> {
     eprint!("Join token (from radioctl token create, on a member): ");
     io::stderr().flush().map_err(failed)?;
     let mut line = String::new();
-    io::stdin().read_line(&mut line).map_err(failed)?;
+    io::stdin().lock().take(TOKEN_BYTES_MAX).read_line(&mut line).map_err(failed)?;
     eprintln!();
     Ok(line)
 }

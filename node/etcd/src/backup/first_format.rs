@@ -29,7 +29,7 @@ pub(super) fn read(file: &[u8]) -> Result<Machine, FileError> {
 }
 
 /// Where the snapshot starts and ends, and the length of the whole file.
-fn layout(file: &[u8]) -> Option<(usize, usize, usize)> {
+pub(super) fn layout(file: &[u8]) -> Option<(usize, usize, usize)> {
     let rest = file.strip_prefix(HEADER_START)?;
     let (digits, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_digit())?);
     let start = file.len() - rest.strip_prefix(HEADER_END)?.len();

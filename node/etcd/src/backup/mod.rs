@@ -4,12 +4,14 @@
 
 mod file;
 mod first_format;
+mod header;
 mod nightly;
 mod read;
 mod records;
 mod stream;
 
 pub use file::{Backup, Piece, Position};
+pub use header::{HEADER_BYTES, declared_bytes};
 pub use nightly::{FOLDER, keep_nightly};
 pub use read::{FileError, read};
 pub use stream::stream;

@@ -8,7 +8,8 @@ use std::{
 use autoradio_cluster::{caller::Asker, password};
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
 use autoradio_policy::{ClusterView, alias, fallback, hls, relay, transcode};
-use autoradio_proto::admin::{ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
+use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
+use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::difference::difference;
@@ -19,34 +20,45 @@ use crate::{
 
 /// Changes in one transaction, which may have 128 comparisons: two for each.
 const TOGETHER_MAX: usize = 64;
+/// The values of one transaction, unless a single mount is larger: half of what a command may have.
+const TOGETHER_BYTES_MAX: usize = 1 << 20;
 
 /// What is to happen to one mount.
-struct Step<'a> {
+struct Step {
     name: MountName,
     /// `None` to delete it.
     mount: Option<Mount>,
     /// For one that is new: its password, or nothing to have one made.
-    password: Option<&'a str>,
+    password: Option<String>,
     change: MountChange,
 }
 
 pub(super) async fn run(
     context: &Context,
     asker: &Asker,
-    request: &ApplyMountsRequest,
+    request: ApplyMountsRequest,
 ) -> Result<ApplyMountsReply, Status> {
+    let (wanted, dry_run) = (request.mounts.len(), request.dry_run);
+    if wanted > APPLY_MOUNTS_MAX {
+        let why =
+            format!("{wanted} mounts are more than the limit of {APPLY_MOUNTS_MAX} in one request; split the file");
+        return Err(Status::invalid_argument(why));
+    }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
-    let mut steps = plan(&view, request)?;
+    let catalog = view.catalog.clone();
+    // Thousands of mounts take long enough to delay audio and heartbeats.
+    let planned = spawn_blocking(move || plan(&view, &request)).await;
+    let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
         mount.iter().try_for_each(|mount| files::check(&context.raft, mount)).map_err(|why| unfit(name, &why))?;
     }
-    let unchanged = request.mounts.len() - steps.iter().filter(|step| step.mount.is_some()).count();
+    let unchanged = wanted - steps.iter().filter(|step| step.mount.is_some()).count();
     let mut reply = ApplyMountsReply { unchanged: u32::try_from(unchanged).unwrap_or(u32::MAX), ..Default::default() };
-    if !request.dry_run {
+    if !dry_run {
         give_passwords(&mut steps).await?;
     }
-    for together in steps.chunks(TOGETHER_MAX) {
-        let written = if request.dry_run { Ok(()) } else { write(context, asker, &view.catalog, together).await };
+    for together in transactions(&steps) {
+        let written = if dry_run { Ok(()) } else { write(context, asker, &catalog, together).await };
         match written {
             Ok(()) => reply.changes.extend(together.iter().map(|step| step.change.clone())),
             Err(status) if reply.changes.is_empty() => return Err(status),
@@ -57,11 +69,24 @@ pub(super) async fn run(
     Ok(reply)
 }
 
+/// Splits the steps into groups that fit one transaction each.
+fn transactions(mut steps: &[Step]) -> impl Iterator<Item = &[Step]> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fits = |step: &&Step| {
+            bytes += step.mount.as_ref().map_or(0, |mount| mount.to_json().len());
+            bytes <= TOGETHER_BYTES_MAX
+        };
+        let count = steps.iter().take(TOGETHER_MAX).take_while(fits).count();
+        steps.split_off(..count.max(1))
+    })
+}
+
 fn unfit(name: &MountName, why: &str) -> Status {
     Status::invalid_argument(format!("{name}: {why}; nothing was changed"))
 }
 
-fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<Step<'a>>, Status> {
+fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, Status> {
     let change = |name: &MountName, action: &str, settings| MountChange {
         name: name.to_string(),
         action: action.into(),
@@ -89,7 +114,7 @@ fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<S
             steps.push(Step {
                 name,
                 mount: Some(new),
-                password: present.is_none().then_some(&wanted.password),
+                password: present.is_none().then(|| wanted.password.clone()),
                 change,
             });
         }
@@ -101,10 +126,11 @@ fn plan<'a>(view: &ClusterView, request: &'a ApplyMountsRequest) -> Result<Vec<S
         after.catalog.mounts.remove(name);
         steps.push(Step { name: name.clone(), mount: None, password: None, change: change(name, "delete", vec![]) });
     }
+    let (sids_before, sids_after) = (shared_sids(&view.catalog), shared_sids(&after.catalog));
     for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !hls::is_sibling(mount)) {
-        let Err(why) = check(&after, name, mount) else { continue };
+        let Err(why) = check(&after, &sids_after, name, mount) else { continue };
         // What was wrong before, and is not touched, stops nothing.
-        if view.catalog.mounts.get(name) != Some(mount) || check(view, name, mount).is_ok() {
+        if view.catalog.mounts.get(name) != Some(mount) || check(view, &sids_before, name, mount).is_ok() {
             return Err(unfit(name, &why));
         }
     }
@@ -124,19 +150,27 @@ fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result
     Ok(mount)
 }
 
-fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
+/// The stream ids that more than one mount has. Only these need a search for the other mount.
+fn shared_sids(catalog: &Catalog) -> BTreeSet<u32> {
+    let mut seen = BTreeSet::new();
+    catalog.mounts.values().filter_map(|mount| mount.sid).filter(|sid| !seen.insert(*sid)).collect()
+}
+
+fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, mount: &Mount) -> Result<(), String> {
     hls::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
-    alias::check_sid(&view.catalog, name, mount)?;
+    if mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {
+        alias::check_sid(&view.catalog, name, mount)?;
+    }
     relay::check_relay(&view.catalog, mount)?;
     transcode::check(&view.catalog, name, mount)
 }
 
-async fn give_passwords(steps: &mut [Step<'_>]) -> Result<(), Status> {
+async fn give_passwords(steps: &mut [Step]) -> Result<(), Status> {
     // Hashing is slow, and most of an Icecast's mounts share one password.
     let mut hashes: BTreeMap<&str, String> = BTreeMap::new();
     for step in steps {
-        let (Some(mount), Some(given)) = (&mut step.mount, step.password) else { continue };
+        let (Some(mount), Some(given)) = (&mut step.mount, step.password.as_deref()) else { continue };
         if given.is_empty() {
             (step.change.password, mount.password_hash) = password::make()?;
         } else if let Some(hash) = hashes.get(given) {
@@ -150,7 +184,7 @@ async fn give_passwords(steps: &mut [Step<'_>]) -> Result<(), Status> {
 }
 
 /// Writes all of these or none, if they are still as in the catalog that they were planned by.
-async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Step<'_>]) -> Result<(), Status> {
+async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Step]) -> Result<(), Status> {
     let mut txn = TxnRequest::default();
     for Step { name, mount, .. } in steps {
         let created = CompareTarget::Create(catalog.created(name).cast_signed());
@@ -163,4 +197,35 @@ async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Ste
     }
     let is_written = mounts::transact(&context.raft, asker, txn).await?;
     is_written.then_some(()).ok_or_else(|| Status::aborted("mounts were changed by others at the same time; try again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_proto::admin::MountSettings;
+
+    use super::*;
+
+    fn request(sids: impl Iterator<Item = u32>) -> ApplyMountsRequest {
+        let mount = |(n, sid)| {
+            let settings = Some(MountSettings { sid: Some(sid), ..MountSettings::default() });
+            WantedMount { name: format!("/m{n}"), settings, ..WantedMount::default() }
+        };
+        ApplyMountsRequest { mounts: sids.enumerate().map(mount).collect(), ..ApplyMountsRequest::default() }
+    }
+
+    #[test]
+    fn a_stream_id_that_two_mounts_share_is_refused() {
+        let refused = plan(&ClusterView::default(), &request([1, 2, 1].into_iter())).err().unwrap();
+        assert!(refused.message().contains("has sid 1 already"), "{refused}");
+    }
+
+    #[test]
+    fn transactions_are_bounded_by_count_and_by_size() {
+        let mut steps = plan(&ClusterView::default(), &request(1..=70)).unwrap();
+        assert_eq!(transactions(&steps).map(<[Step]>::len).collect::<Vec<_>>(), [64, 6]);
+        for (at, bytes) in [(0, 600_000), (2, 600_000), (69, 1_200_000)] {
+            steps[at].mount.as_mut().unwrap().description = Some("d".repeat(bytes));
+        }
+        assert_eq!(transactions(&steps).map(<[Step]>::len).collect::<Vec<_>>(), [2, 64, 3, 1]);
+    }
 }

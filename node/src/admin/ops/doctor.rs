@@ -6,12 +6,13 @@ use autoradio_cluster::{server::Inspector, trust::now_ms};
 use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
 use autoradio_policy::doctor::{Delegation, Examination, Examined, Finding, diagnose};
+use autoradio_process::input;
 use autoradio_proto::{
     admin::{DoctorReply, FindingInfo},
     peer::ExamineRequest,
 };
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::{task::spawn_blocking, time::timeout};
 use tonic::{Code, Status};
 
 use crate::{admin::settings::word, context::Context};
@@ -67,8 +68,9 @@ async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation
     let resolvers: Vec<IpAddr> = match resolver {
         Some(resolver) => vec![resolver],
         None => {
+            let read = spawn_blocking(|| input::read_text(RESOLV_CONF, input::SYSTEM_FILE_BYTES_MAX)).await;
             let text =
-                tokio::fs::read_to_string(RESOLV_CONF).await.map_err(|error| format!("{RESOLV_CONF}: {error}"))?;
+                read.unwrap_or_else(|error| Err(error.into())).map_err(|error| format!("{RESOLV_CONF}: {error}"))?;
             let named = |line: &str| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok();
             text.lines().filter_map(named).collect()
         }

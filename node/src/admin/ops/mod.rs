@@ -3,6 +3,7 @@
 mod apply;
 mod difference;
 mod doctor;
+mod early_check;
 mod events;
 mod hooks;
 
@@ -13,6 +14,7 @@ use autoradio_proto::admin::{
 };
 use tonic::{Request, Response, Status};
 
+pub(crate) use self::early_check::authorize_apply;
 use super::service::AdminService;
 
 #[tonic::async_trait]
@@ -46,6 +48,6 @@ impl Ops for AdminService {
 
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {
         let asker = Asker::of(&request);
-        apply::run(&self.for_owner(&asker).await?, &asker, request.get_ref()).await.map(Response::new)
+        apply::run(&self.for_owner(&asker).await?, &asker, request.into_inner()).await.map(Response::new)
     }
 }

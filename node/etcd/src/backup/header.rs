@@ -1,0 +1,22 @@
+//! Recognizes a backup by its first bytes, so that another file is refused before it is read.
+
+use autoradio_bolt::{Damage, Reader};
+
+use super::{DIGEST_BYTES, FileError, first_format};
+
+/// Holds both of bbolt's meta pages at the largest page size.
+pub const HEADER_BYTES: usize = 128 << 10;
+
+/// The size that a backup has according to its first [`HEADER_BYTES`].
+///
+/// # Errors
+/// [`FileError::Foreign`] if the bytes are not the start of a backup.
+pub fn declared_bytes(header: &[u8]) -> Result<u64, FileError> {
+    if first_format::is_first_format(header) {
+        return first_format::layout(header).map(|(_, _, bytes)| bytes as u64).ok_or(FileError::Foreign);
+    }
+    match Reader::new(header).map(|reader| reader.bytes()) {
+        Ok(database) | Err(Damage::CutOff { wanted: database, .. }) => Ok(database.saturating_add(DIGEST_BYTES as u64)),
+        Err(damage) => Err(damage.into()),
+    }
+}

@@ -1,0 +1,98 @@
+//! Reads files and pipes up to a limit, and decodes text as editors save it.
+
+use std::{
+    fs::File,
+    io::{self, ErrorKind, Read},
+    path::Path,
+};
+
+use encoding_rs::{Encoding, UTF_8};
+
+/// The limit for a file of certificates or a key. A bundle of all public CAs has about 200 KiB.
+pub const PEM_BYTES_MAX: u64 = 1 << 20;
+
+/// The limit for the system's lists of users, groups and resolvers: room for 100,000 entries.
+pub const SYSTEM_FILE_BYTES_MAX: u64 = 16 << 20;
+
+/// Reads to the end. An input that never ends is read only one byte past the limit.
+///
+/// # Errors
+/// The reader's, or [`ErrorKind::FileTooLarge`].
+pub fn read(from: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    from.take(bytes_max.saturating_add(1)).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > bytes_max {
+        return Err(io::Error::new(
+            ErrorKind::FileTooLarge,
+            format!("it is larger than the limit of {}", size(bytes_max)),
+        ));
+    }
+    Ok(bytes)
+}
+
+/// [`read`] for a path, which may be a device or a named pipe.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> {
+    read(File::open(path)?, bytes_max)
+}
+
+/// [`read_file`], then [`decode`].
+///
+/// # Errors
+/// As those.
+pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
+    decode(&read_file(path, bytes_max)?)
+}
+
+/// Decodes UTF-8, or UTF-16 that starts with a byte order mark, as Windows PowerShell writes it. The mark is removed.
+///
+/// # Errors
+/// [`ErrorKind::InvalidData`], naming the first line that is not valid.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    let (encoding, mark_bytes) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
+    let (text, is_damaged) = encoding.decode_without_bom_handling(&bytes[mark_bytes..]);
+    // UTF-16 without a mark is often valid UTF-8 in which every second byte is zero.
+    let invalid = text.find(|c: char| c == '\0' || (is_damaged && c == char::REPLACEMENT_CHARACTER));
+    match invalid {
+        None => Ok(text.into_owned()),
+        Some(at) => {
+            let line = text[..at].matches('\n').count() + 1;
+            let reason = format!("line {line} is not {} text; save the file as UTF-8", encoding.name());
+            Err(io::Error::new(ErrorKind::InvalidData, reason))
+        }
+    }
+}
+
+/// A limit as people read it: `16 MiB`.
+#[must_use]
+pub fn size(bytes: u64) -> String {
+    let unit = [(30, "GiB"), (20, "MiB"), (10, "KiB")]
+        .into_iter()
+        .find(|(bits, _)| bytes > 0 && bytes.trailing_zeros() >= *bits);
+    unit.map_or_else(|| format!("{bytes} bytes"), |(bits, unit)| format!("{} {unit}", bytes >> bits))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn input_up_to_the_limit_is_read_and_endless_input_is_refused() {
+        assert_eq!(read(&b"abc"[..], 3).unwrap(), b"abc");
+        assert_eq!(read(&b"abcd"[..], 3).unwrap_err().to_string(), "it is larger than the limit of 3 bytes");
+        let endless = read_file("/dev/zero", 64 << 10).unwrap_err();
+        assert!(endless.kind() == ErrorKind::FileTooLarge && endless.to_string().ends_with("64 KiB"), "{endless}");
+    }
+
+    #[test]
+    fn byte_order_marks_select_the_encoding_and_other_encodings_are_refused() {
+        for bytes in [&b"a\xc3\xa4"[..], b"\xef\xbb\xbfa\xc3\xa4", b"\xff\xfea\0\xe4\0", b"\xfe\xff\0a\0\xe4"] {
+            assert_eq!(decode(bytes).unwrap(), "aä");
+        }
+        for bytes in [&b"a\n\xe4"[..], b"a\nb\0"] {
+            assert_eq!(decode(bytes).unwrap_err().to_string(), "line 2 is not UTF-8 text; save the file as UTF-8");
+        }
+    }
+}

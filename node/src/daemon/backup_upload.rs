@@ -1,0 +1,75 @@
+//! Receives the file of `radioctl restore`. A file that is no backup, or too large, is refused after its first bytes.
+
+use std::time::Duration;
+
+use autoradio_etcd::backup::{self, FileError, HEADER_BYTES};
+use autoradio_process::input::size;
+use autoradio_proto::keep::Piece;
+use bytes::Bytes;
+use tokio::time::timeout;
+use tonic::{Status, Streaming};
+
+/// How long a client may take to send one piece.
+const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The largest backup that is taken: the default quota and the state's own overhead, with room.
+const BACKUP_BYTES_MAX: u64 = 4 << 30;
+
+/// An upload whose header is that of a backup.
+pub(super) struct Upload {
+    pieces: Streaming<Piece>,
+    file: Vec<u8>,
+    declared_bytes: u64,
+}
+
+impl Upload {
+    /// Receives and checks the header.
+    pub(super) async fn begin(mut pieces: Streaming<Piece>) -> Result<Self, Status> {
+        let mut file = Vec::new();
+        while file.len() < HEADER_BYTES
+            && let Some(data) = next(&mut pieces).await?
+        {
+            file.extend_from_slice(&data);
+        }
+        let declared_bytes = backup::declared_bytes(&file).map_err(|error| invalid(&error))?;
+        check_size(declared_bytes)?;
+        Ok(Self { pieces, file, declared_bytes })
+    }
+
+    /// Receives the rest, and returns the whole file.
+    pub(super) async fn finish(mut self) -> Result<Vec<u8>, Status> {
+        let no_memory = |_| {
+            Status::resource_exhausted(
+                "the backup does not fit into this node's memory; raise the daemon's memory limit, or restore on a larger machine",
+            )
+        };
+        let declared = usize::try_from(self.declared_bytes).unwrap_or(usize::MAX);
+        self.file.try_reserve_exact(declared.saturating_sub(self.file.len())).map_err(no_memory)?;
+        while let Some(data) = next(&mut self.pieces).await? {
+            if self.file.len() + data.len() > declared {
+                return Err(invalid(&FileError::Copy));
+            }
+            self.file.extend_from_slice(&data);
+        }
+        Ok(self.file)
+    }
+}
+
+async fn next(pieces: &mut Streaming<Piece>) -> Result<Option<Bytes>, Status> {
+    let stalled = |_| Status::deadline_exceeded(format!("no more of the file arrived for {PIECE_TIMEOUT:?}"));
+    Ok(timeout(PIECE_TIMEOUT, pieces.message()).await.map_err(stalled)??.map(|piece| piece.data))
+}
+
+fn check_size(bytes: u64) -> Result<(), Status> {
+    if bytes <= BACKUP_BYTES_MAX {
+        return Ok(());
+    }
+    let limit = size(BACKUP_BYTES_MAX);
+    Err(Status::invalid_argument(format!(
+        "the backup is larger than the limit of {limit}; compact the store and take a new one"
+    )))
+}
+
+fn invalid(error: &FileError) -> Status {
+    Status::invalid_argument(error.to_string())
+}
