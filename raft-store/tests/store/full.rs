@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    process::Stdio,
     time::{Duration, Instant},
 };
 
@@ -13,6 +14,8 @@ use crate::{Cluster, PATIENCE, eventually, rot::copy};
 
 const LIMIT: Duration = Duration::from_secs(150);
 const CALL: Duration = Duration::from_secs(2);
+/// Set for a test that was started again in a process of its own.
+const OWN_PROCESS: &str = "AUTORADIO_OWN_PROCESS";
 const MIB: u64 = 1 << 20;
 const RESERVE_BYTES: u64 = 16 * MIB;
 const ROOMY_BYTES: u64 = 256 * MIB;
@@ -249,6 +252,15 @@ async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_a
 /// The journal has its room already: what fails on a full disk is the database, behind everybody's back.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_and_nothing_is_lost() {
+    // sled hangs here while it holds its process-wide lock, which would block the other tests of a plain `cargo test`.
+    if std::env::var_os(OWN_PROCESS).is_none() {
+        let name = "full::a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_and_nothing_is_lost";
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        let ran = child.args(["--exact", name]).env(OWN_PROCESS, "1").stderr(Stdio::inherit()).output().unwrap();
+        let report = String::from_utf8_lossy(&ran.stdout);
+        assert!(ran.status.success() && report.contains(" 1 passed"), "{report}");
+        return;
+    }
     let Some(mut all) = Disks::of(1).await else { return };
     all.cluster.adjust = |options| options.space_reserve_bytes = 0;
     all.cluster.stop(1).await;
