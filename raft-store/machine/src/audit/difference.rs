@@ -1,12 +1,18 @@
 //! Values for the audit log: only what differs, and no secrets.
 
-use autoradio_text::redact::{self, HIDDEN, is_secret_name};
+use autoradio_text::redact::{self, HIDDEN};
 use serde_json::{Map, Value};
 
 use crate::Level;
 
 /// In place of a secret that was replaced by another.
 const CHANGED: &str = "(hidden, changed)";
+
+/// The names that the audit log of every release so far treats as secret. Replay depends on them, so they must not change.
+fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ["password", "secret", "hash", "token", "private"].iter().any(|part| name.contains(part))
+}
 
 /// Hides secrets by the rule that was in force at `level`.
 fn hide_secrets(level: Level, value: &mut Value) {
