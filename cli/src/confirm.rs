@@ -151,7 +151,7 @@ pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
     let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
     let can_prompt = stdin && stderr;
-    if !yes && !can_prompt && runs_unconfirmed_in_scripts(command) {
+    if !yes && !stdin && runs_unconfirmed_in_scripts(command) {
         return unless_declined(what);
     }
     let answer = match (yes, stdin, stderr) {
