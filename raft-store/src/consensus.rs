@@ -87,6 +87,8 @@ pub struct Consensus {
     applied: Applied,
     /// The newest entry of which a notice of commit was taken in.
     pub(crate) noticed: Arc<AtomicU64>,
+    /// The disk space that a partly received snapshot takes.
+    pub(crate) received_bytes: Arc<AtomicU64>,
     status: watch::Receiver<RaftStatus>,
     pub(crate) leader: watch::Receiver<Option<NodeId>>,
     pub(crate) snapshots: Snapshots,
@@ -155,8 +157,8 @@ impl Consensus {
                     let mut nodes = addresses::read(&dir);
                     nodes.remove(&identity.node_id);
                     let fetched = snapshot_fetch::fetch(transport.as_ref(), &snapshots, &nodes, at_least).await;
-                    let state = fetched.map_err(|asked| StoreError::SnapshotLost { dir, reason, at_least, asked })?;
-                    snapshot_fetch::store(&snapshots, state).await?;
+                    let fetched = fetched.map_err(|asked| StoreError::SnapshotLost { dir, reason, at_least, asked })?;
+                    snapshot_fetch::store(&snapshots, log.clone(), fetched).await?;
                     read().await?
                 }
                 state => state?,
@@ -248,6 +250,7 @@ impl Consensus {
             end,
             applied,
             noticed: Arc::default(),
+            received_bytes: Arc::default(),
             status,
             leader,
             snapshots,

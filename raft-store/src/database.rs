@@ -173,6 +173,20 @@ impl Database {
         Ok(())
     }
 
+    /// The keys that [`Database::scan`] shows. Reads no entry file.
+    pub(crate) fn scan_keys(
+        &self,
+        tree: Tree,
+        start: &[u8],
+        end: &[u8],
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> io::Result<()> {
+        if start < end {
+            self.tree(tree).range(start..end).keys().try_for_each(|key| key.map(|key| visit(&key)))?;
+        }
+        Ok(())
+    }
+
     /// The last key of which `stands` is true.
     pub(crate) fn last_key(&self, tree: Tree, stands: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
         for found in self.tree(tree).iter().keys().rev() {

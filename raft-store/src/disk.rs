@@ -42,6 +42,17 @@ pub trait Disk: Send + Sync + 'static {
     /// The system's, and the visitor's.
     fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()>;
 
+    /// Shows the keys of the cells that [`Disk::scan`] shows, in any order, without reading values.
+    ///
+    /// # Errors
+    /// The system's.
+    fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+        self.scan(tree, start, end, &mut |key, _| {
+            visit(key);
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
     /// The last cell's key.
     ///
     /// # Errors

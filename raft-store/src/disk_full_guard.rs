@@ -6,6 +6,7 @@
 
 use std::{
     collections::BTreeSet,
+    sync::atomic::Ordering,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -119,11 +120,17 @@ impl Consensus {
     pub(crate) async fn install(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let request: InstallSnapshotRequest<TypeConfig> = read(payload)?;
         // Not only the last piece, so that not all of it is sent for nothing; and not at once, since it is sent again then.
-        if self.space().full {
+        if self.space().is_full_without(self.received_bytes.load(Ordering::Relaxed)) {
             tokio::time::sleep(NO_ROOM_PAUSE).await;
             return Err(ConsensusError::NoSpace("there is no room for a snapshot".into()));
         }
-        network::encode(&self.raft.install_snapshot(request).await).map_err(stopped)
+        let (received_bytes, is_last) = (request.offset.saturating_add(request.data.len() as u64), request.done);
+        self.received_bytes.fetch_max(received_bytes, Ordering::Relaxed);
+        let response = self.raft.install_snapshot(request).await;
+        if is_last {
+            self.received_bytes.store(0, Ordering::Relaxed);
+        }
+        network::encode(&response).map_err(stopped)
     }
 
     /// Hands leadership on while this node leads and has no room, until the consensus stops.

@@ -10,7 +10,7 @@ use std::{
 use autoradio_watched::Watched;
 use tokio::sync::watch;
 
-use crate::critical_tasks::CriticalTask;
+use crate::{Options, critical_tasks::CriticalTask};
 
 /// How often it is looked at. A disk that others fill with 300 MB a second loses less than the reserve between two looks.
 const TICK: Duration = Duration::from_millis(200);
@@ -33,6 +33,15 @@ impl Space {
     fn next(self, available_bytes: u64, needed_bytes: u64) -> Self {
         let until = if self.full { needed_bytes.saturating_add(needed_bytes / 4) } else { needed_bytes };
         Self { available_bytes, needed_bytes, full: available_bytes < until }
+    }
+
+    /// Whether the disk would be full without a partly received snapshot. Only finishing the transfer frees that space,
+    /// so it must not stop the transfer.
+    pub(crate) fn is_full_without(self, received_bytes: u64) -> bool {
+        let is_own_doing = received_bytes > 0
+            && self.available_bytes.saturating_add(received_bytes) >= self.needed_bytes
+            && self.available_bytes >= Options::SPACE_RESERVE_BYTES / 2;
+        self.full && !is_own_doing
     }
 }
 
@@ -104,6 +113,14 @@ fn look(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_snapshot_transfer_is_not_stopped_by_its_own_file() {
+        let space = |available_mib: u64| Space::default().next(available_mib << 20, 576 << 20);
+        assert!(!space(500).is_full_without(100 << 20));
+        assert!(space(500).is_full_without(0) && space(400).is_full_without(100 << 20));
+        assert!(space(1).is_full_without(600 << 20), "the log still needs space");
+    }
 
     #[test]
     fn it_is_full_below_what_is_needed_and_well_again_a_quarter_above() {

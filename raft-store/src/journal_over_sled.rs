@@ -4,6 +4,7 @@
 //! database is written behind, when a file of the journal is full.
 
 use std::{
+    collections::BTreeSet,
     io,
     ops::ControlFlow,
     path::Path,
@@ -164,6 +165,21 @@ impl Disk for SledDisk {
             }
         }
         Ok(())
+    }
+
+    fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+        // These first, as in `scan`.
+        let (recent, all) = {
+            let recent = self.recent.lock().expect(UNPOISONED);
+            (recent.range(tree, start, end), tree == Tree::Log && recent.has_all_from(start))
+        };
+        recent.iter().filter(|(_, value)| value.is_some()).for_each(|(key, _)| visit(key));
+        let recent: BTreeSet<&[u8]> = recent.iter().map(|(key, _)| key.as_slice()).collect();
+        self.database.scan_keys(tree, start, if all { start } else { end }, &mut |key| {
+            if !recent.contains(key) {
+                visit(key);
+            }
+        })
     }
 
     fn last_key(&self, tree: Tree) -> io::Result<Option<Vec<u8>>> {

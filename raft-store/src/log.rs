@@ -18,7 +18,7 @@ use std::{
     },
 };
 
-use autoradio_machine::{Command, NodeId};
+use autoradio_machine::{Command, Level, Machine, NodeId};
 use openraft::{
     EntryPayload, LogState, OptionalSend, RaftLogReader, StorageIOError, storage::LogFlushed, storage::RaftLogStorage,
 };
@@ -29,6 +29,7 @@ use crate::{
     disk::{CONTENT_KEY_BYTES, Disk, Tree},
     disk_waits::{DiskWaits, Wait},
     last_proposal::LastProposal,
+    shared::SharedMachine,
     threads::Mutex,
     types::{Entry, LogId, StorageError, TypeConfig, Vote},
     unsynced_appends::UnsyncedAppends,
@@ -63,6 +64,8 @@ pub(crate) struct LogStore {
     /// Whom the vote is for that became durable last.
     kept_vote: Arc<Mutex<Option<Ballot>>>,
     first_release: Arc<Mutex<Option<first_release::Boundary>>>,
+    /// The applied state, for its feature level.
+    applied: Arc<Mutex<Option<SharedMachine>>>,
 }
 
 /// The last entry of the log, also after that was closed. Clones are one.
@@ -97,6 +100,7 @@ impl LogStore {
             end: End::default(),
             kept_vote: Arc::default(),
             first_release: Arc::default(),
+            applied: Arc::default(),
         }
     }
 
@@ -186,6 +190,15 @@ impl LogStore {
         }));
     }
 
+    pub(crate) fn follow_level_of(&self, machine: SharedMachine) {
+        *self.applied.lock().expect(UNPOISONED) = Some(machine);
+    }
+
+    /// Release `5b3473c` cannot open a folder with entry files, and a node may go back to it until the level has risen.
+    fn may_use_entry_files(&self) -> bool {
+        self.applied.lock().expect(UNPOISONED).as_ref().is_some_and(|it| it.look(Machine::level) >= Level::THIRD)
+    }
+
     /// Writes entries; the first and the last of them.
     fn write_entries(&self, entries: impl IntoIterator<Item = Entry>) -> io::Result<Option<(LogId, LogId)>> {
         self.finalize_first_release()?;
@@ -193,7 +206,7 @@ impl LogStore {
         for entry in entries {
             let index = entry.log_id.index;
             let record = encode(&index.to_be_bytes(), &entry)?;
-            if carries_file_content(&entry) {
+            if self.may_use_entry_files() && carries_file_content(&entry) {
                 cells.push((content_key(index), Some(record)));
             } else {
                 for (piece, bytes) in (0u16..).zip(record.chunks(PIECE_BYTES)) {
@@ -212,10 +225,9 @@ impl LogStore {
     /// Removes the cells from `start` on, those from `end` on left out; somebody waits for it.
     fn remove(&self, start: &[u8], end: &[u8], wait: &Wait) -> io::Result<()> {
         let mut cells = Vec::new();
-        self.disk.scan(Tree::Log, start, end, &mut |key, _| {
+        self.disk.scan_keys(Tree::Log, start, end, &mut |key| {
             wait.stirs();
             cells.push((key.to_vec(), None));
-            Ok(ControlFlow::Continue(()))
         })?;
         self.disk.write(Tree::Log, cells)
     }

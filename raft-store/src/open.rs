@@ -150,8 +150,7 @@ pub(crate) fn state(
         return Err(StoreError::SnapshotLost { dir, reason, at_least: purged.index, asked });
     }
     let reading = |source| StoreError::Io { what: format!("reading the snapshot in {}", dir.display()), source };
-    let first_byte = kept.as_ref().map(|kept| kept.machine.chunk(0, 1)).transpose().map_err(reading)?;
-    let snapshot_format = first_byte.and_then(|byte| byte.first().copied());
+    let snapshot_format = kept.as_ref().map(Kept::state_format).transpose().map_err(reading)?;
     log.find_first_release(snapshot_format).map_err(|error| fault(dir, error))?;
     let machine = |kept: Kept| {
         let State { meta, machine } = snapshots.load(kept).map_err(|error| match error {
@@ -162,7 +161,9 @@ pub(crate) fn state(
         Ok((meta, machine))
     };
     let told = (log.unsynced(), log.fate());
-    Ok(StateMachine::new(kept.map(machine).transpose()?, snapshots.clone(), observer, told, outdated))
+    let state = StateMachine::new(kept.map(machine).transpose()?, snapshots.clone(), observer, told, outdated);
+    log.follow_level_of(state.machine());
+    Ok(state)
 }
 
 /// openraft beats once in so many of its calls' limits, and looks at its timers: what depends on them is done by ours, in

@@ -48,6 +48,13 @@ pub(crate) struct Kept {
     pub(crate) machine: SnapshotData,
 }
 
+impl Kept {
+    /// The format of the machine's bytes.
+    pub(crate) fn state_format(&self) -> io::Result<u8> {
+        self.machine.chunk(0, 1)?.first().copied().ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+    }
+}
+
 /// A state that is to become a snapshot. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct State {

@@ -15,7 +15,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Consensus, ConsensusError, RpcKind, StoreError, Transport, network,
+    Consensus, ConsensusError, RpcKind, StoreError, Transport,
+    log::LogStore,
+    network,
     read_index::{read, stopped},
     snapshot::{Kept, Snapshots, State},
     threads::Mutex,
@@ -95,13 +97,19 @@ impl Consensus {
     }
 }
 
+/// A snapshot of another node, and the format in which it came.
+pub(crate) struct Fetched {
+    state: State,
+    format: u8,
+}
+
 /// Asks the nodes in turn for a snapshot that reaches `at_least`; what the last one said where none gave one.
 pub(crate) async fn fetch(
     transport: &dyn Transport,
     snapshots: &Snapshots,
     nodes: &BTreeMap<NodeId, String>,
     at_least: LogIndex,
-) -> Result<State, String> {
+) -> Result<Fetched, String> {
     let mut last = "no other node is known".to_owned();
     for round in 0..ROUNDS {
         if round > 0 && !nodes.is_empty() {
@@ -109,7 +117,7 @@ pub(crate) async fn fetch(
         }
         for (node, addr) in nodes {
             match fetch_from(transport, snapshots, *node, addr, at_least).await {
-                Ok(state) => return Ok(state),
+                Ok(fetched) => return Ok(fetched),
                 Err(error) => last = error,
             }
         }
@@ -118,8 +126,13 @@ pub(crate) async fn fetch(
 }
 
 /// Writes what [`fetch`] gave.
-pub(crate) async fn store(snapshots: &Snapshots, state: State) -> Result<(), StoreError> {
-    let written = snapshots.run(move |snapshots| snapshots.write(&state).map(drop)).await;
+pub(crate) async fn store(snapshots: &Snapshots, log: LogStore, fetched: Fetched) -> Result<(), StoreError> {
+    let write = move |snapshots: &Snapshots| {
+        // First, because the snapshot is written in today's format, which hides that the log is the first release's.
+        log.find_first_release(Some(fetched.format))?;
+        snapshots.write(&fetched.state).map(drop)
+    };
+    let written = snapshots.run(write).await;
     let what = "writing the snapshot that another node gave".to_owned();
     written.map_err(io::Error::other).and_then(|written| written).map_err(|source| StoreError::Io { what, source })
 }
@@ -130,7 +143,7 @@ async fn fetch_from(
     node: NodeId,
     addr: &str,
     at_least: LogIndex,
-) -> Result<State, String> {
+) -> Result<Fetched, String> {
     let mut machine = snapshots.run(Snapshots::receiver).await.map_err(|e| e.to_string())?;
     let mut id: Option<String> = None;
     loop {
@@ -147,9 +160,10 @@ async fn fetch_from(
             if !reaches(&kept, at_least) {
                 return Err(format!("{node:x} has no newer snapshot"));
             }
+            let format = kept.state_format().map_err(|e| format!("{node:x}: {e}"))?;
             // Its checksum is looked at here.
             let state = snapshots.run(move |snapshots| snapshots.load(kept)).await.map_err(|e| e.to_string())?;
-            return state.map_err(|e| format!("{node:x}: {e}"));
+            return state.map(|state| Fetched { state, format }).map_err(|e| format!("{node:x}: {e}"));
         }
         if piece.bytes.is_empty() || piece.total_bytes > SNAPSHOT_BYTES_MAX {
             return Err(format!("{node:x} gave a snapshot that does not end"));

@@ -41,6 +41,8 @@ async fn cluster(voters: u64, level: Level) -> Cluster {
     cluster.adjust = |options| options.erase_after = Duration::from_millis(100);
     cluster.found(voters).await;
     init(&cluster, level).await;
+    let has_level = |node| cluster.node(node).read(|machine| machine.level()) == level;
+    eventually("the level on every node", || async { (1..=voters).all(has_level).then_some(()) }).await;
     cluster
 }
 
@@ -145,8 +147,17 @@ async fn raising_the_level_erases_content_that_was_deleted_before() {
     let cluster = cluster(1, Level::SECOND).await;
     upload(&cluster, 1).await;
     delete(&cluster, 1).await;
+    let folder = cluster.folder(1);
+    assert!(holders(&folder.join("log/entries"), 1).is_empty(), "the release before could not open the folder");
+    assert!(holders(&folder, 1).contains(&folder.join("file-content")));
     raise(&cluster, Level::THIRD).await;
-    wait_erased(&cluster, 1, 1).await;
+    // sled keeps the bytes of removed entries until it reuses their space.
+    let is_sled = |path: &PathBuf| path.ends_with("log/db") || path.starts_with(folder.join("log/blobs"));
+    eventually("the content to leave the data folder", || async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        holders(&folder, 1).iter().all(is_sled).then_some(())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
