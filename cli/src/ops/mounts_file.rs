@@ -33,7 +33,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
     check_complexity(&text)?;
     let all: Table = toml::from_str(&text).map_err(|error| {
         let before = text.as_bytes().iter().take(error.span().map_or(0, |span| span.start));
-        format!("line {}: {}", before.filter(|byte| **byte == b'\n').count() + 1, error.message())
+        let line = before.filter(|byte| **byte == b'\n').count();
+        format!("line {}: {}{}", line + 1, error.message(), paste_hint(text.lines().nth(line).unwrap_or_default()))
     })?;
     // What a program leaves that failed to write it; with --prune, that would be the end of the station.
     if all.is_empty() {
@@ -45,6 +46,19 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
         _ => Err(format!("{name} is no mount; begin each with a line such as [\"/live.mp3\"]")),
     };
     all.into_iter().map(one).collect()
+}
+
+/// Names what text copied from a web page or a chat often has, and the parser's message does not show.
+fn paste_hint(line: &str) -> &'static str {
+    if line.contains('\u{a0}') {
+        "; the line has a no-break space: replace it with a plain space"
+    } else if line.contains(['“', '”', '„', '‘', '’']) {
+        "; the line has typographic quotes: put values in \" or '"
+    } else if line.starts_with("```") {
+        "; remove the Markdown code fence"
+    } else {
+        ""
+    }
 }
 
 /// Refuses a file that would take the parser too much memory.
@@ -169,6 +183,9 @@ mod tests {
         for (file, said) in [
             ("", "names no mount"),
             ("['/a']\ntitle = ", "line 2"),
+            ("['/a']\ntitle\u{a0}= 'x'", "no-break space"),
+            ("['/a']\ntitle = “x”", "typographic quotes"),
+            ("```toml\n['/a']\n```", "code fence"),
             ("[live]", "live is no mount"),
             ("['/a']\ntitel = 'x'", "/a: there is no setting titel; there are burst"),
             ("['/a']\nhold = 30", "a unit is missing"),
