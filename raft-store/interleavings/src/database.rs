@@ -51,6 +51,19 @@ impl Database {
         Ok(self.0.lock().expect("no panic").now.cells.get(&(tree, key.to_vec())).cloned())
     }
 
+    pub(crate) fn scan_keys(
+        &self,
+        tree: Tree,
+        start: &[u8],
+        end: &[u8],
+        visit: &mut dyn FnMut(&[u8]),
+    ) -> io::Result<()> {
+        self.scan(tree, start, end, &mut |key, _| {
+            visit(key);
+            Ok(std::ops::ControlFlow::Continue(()))
+        })
+    }
+
     /// Cells are found one after the other, and others write meanwhile.
     pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
         let mut from = Bound::Included((tree, start.to_vec()));
