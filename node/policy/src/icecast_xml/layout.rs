@@ -35,9 +35,11 @@ impl Layout {
         format!("{STREAM_PREFIX}/admin/{secret}{mount}")
     }
 
-    /// The mount that is fed at a path.
+    /// The mount that is fed at a path. A relay, which is below a further `/_stream`, is not a mount.
     pub(super) fn fed_at(self, path: &str) -> Option<MountName> {
-        MountName::parse(path.strip_prefix(self.prefix())?).ok()
+        let name = path.strip_prefix(self.prefix())?;
+        let is_internal = name.strip_prefix(STREAM_PREFIX).is_some_and(|rest| rest.starts_with('/'));
+        MountName::parse(name).ok().filter(|_| !is_internal)
     }
 
     fn prefix(self) -> &'static str {
