@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use autoradio_machine::{Mount, MountName, SharedMap};
@@ -12,12 +13,19 @@ use autoradio_policy::{
     settings::ClusterSettings,
 };
 use autoradio_watched::News;
+use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};
 use crate::context::{Config, Context, reachable};
 
+/// After generating a configuration, the task pauses this many times as long as that took: a large `apply` changes the mounts
+/// hundreds of times, and must not keep a core busy with configurations that are already out of date.
+const PAUSE_FACTOR: u32 = 4;
+/// The longest that a change waits for that pause.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
 /// What the configuration hangs on besides the node's options. Views change all the time, and this seldom.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Wanted {
     mounts: SharedMap<MountName, Arc<Mount>>,
     settings: Arc<ClusterSettings>,
@@ -76,7 +84,13 @@ pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wante
         }
         let view = views.latest();
         if wanted.update(&view) || is_new {
-            reloads.want(configuration(&ctx.config, share, target, wanted), view.catalog.revision.unsigned_abs());
+            // With thousands of mounts this takes longer than the next view, so the loop would never yield its thread.
+            let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), wanted.clone()));
+            match spawn_blocking(move || configuration(&own.0, &own.1, &own.2, &own.3)).await {
+                Ok(text) => reloads.want(text, view.catalog.revision.unsigned_abs()),
+                Err(error) => tracing::error!(%error, "Icecast's configuration could not be generated"),
+            }
+            sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
         }
     }
 }
