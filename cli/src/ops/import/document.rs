@@ -1,6 +1,6 @@
 //! From bytes to an XML document, within limits that bound the parser's memory and time. Pure.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::HashMap};
 
 use autoradio_process::input::size;
 use encoding_rs::{Encoding, WINDOWS_1252};
@@ -16,8 +16,8 @@ const NAMESPACES_MAX: usize = 100;
 const ENTITIES_MAX: usize = 256;
 /// The text that all entity references may expand to.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
-/// The most references that the parser resolves for one reference in the document.
-const NESTED_REFERENCES: usize = 256;
+/// The parser refuses entities that are nested more deeply.
+const ENTITY_DEPTH_MAX: usize = 10;
 
 /// Decodes by the byte order mark, else as UTF-8 if that is valid, else as the XML declaration says, else as Latin-1.
 pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
@@ -54,26 +54,43 @@ fn check_markup(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Uses an upper bound of the expansion: the parser has no limit on its size.
+/// Computes the size of the expansion beforehand, because the parser has no limit on it.
 fn check_entities(text: &str) -> Result<(), String> {
     let declarations = text.match_indices("<!ENTITY").take(ENTITIES_MAX + 1);
-    let values: Vec<&str> = declarations.map(|(at, _)| quoted(&text[at..])).collect();
-    if values.len() > ENTITIES_MAX {
+    let entities: Vec<_> = declarations.map(|(at, keyword)| name_and_value(&text[at + keyword.len()..])).collect();
+    if entities.len() > ENTITIES_MAX {
         return Err(format!("it declares more than {ENTITIES_MAX} XML entities"));
     }
-    let longest = values.iter().map(|value| value.len()).max().unwrap_or_default();
-    let nested = if values.iter().any(|value| references(value) > 0) { NESTED_REFERENCES } else { 1 };
-    if references(text).saturating_mul(longest).saturating_mul(nested) > EXPANDED_BYTES_MAX {
+    // The first condition bounds the work for the second.
+    let declared_bytes: usize = entities.iter().map(|(name, value)| name.len() + value.len()).sum();
+    if declared_bytes > EXPANDED_BYTES_MAX || referenced_bytes(text, &expanded_sizes(&entities)) > EXPANDED_BYTES_MAX {
         let limit = size(EXPANDED_BYTES_MAX as u64);
         return Err(format!("its XML entities may expand to more than {limit}; replace them with their text"));
     }
     Ok(())
 }
 
-/// Counts references to declared entities.
-fn references(text: &str) -> usize {
-    let is_built_in = |rest: &str| ["#", "amp;", "lt;", "gt;", "quot;", "apos;"].iter().any(|it| rest.starts_with(it));
-    text.split('&').skip(1).filter(|rest| !is_built_in(rest)).count()
+fn name_and_value(declaration: &str) -> (&str, &str) {
+    (declaration.split_ascii_whitespace().next().unwrap_or_default(), quoted(declaration))
+}
+
+/// The size of each entity with its references resolved. If a name is declared twice, the larger value counts.
+fn expanded_sizes<'a>(entities: &[(&'a str, &str)]) -> HashMap<&'a str, usize> {
+    let mut sizes = HashMap::new();
+    for _ in 0..ENTITY_DEPTH_MAX {
+        for (name, value) in entities {
+            let expanded = value.len().saturating_add(referenced_bytes(value, &sizes));
+            let known = sizes.entry(*name).or_insert(0);
+            *known = expanded.max(*known);
+        }
+    }
+    sizes
+}
+
+/// The sum of the sizes of all entities that `text` refers to.
+fn referenced_bytes(text: &str, sizes: &HashMap<&str, usize>) -> usize {
+    let names = text.split('&').skip(1).filter_map(|rest| Some(rest.split_once(';')?.0));
+    names.filter_map(|name| sizes.get(name).copied()).fold(0, usize::saturating_add)
 }
 
 /// The first quoted string, without its quotes.

@@ -80,10 +80,23 @@ fn encodings_and_small_entities_are_read() {
 }
 
 #[test]
+fn nested_entities_count_with_their_real_size() {
+    let mount = |n| format!("<mount><mount-name>/{n}</mount-name><genre>&b;</genre></mount>");
+    let (text, mounts) = ("x".repeat(500), (0..500).map(mount).collect::<String>());
+    let file = format!("<!DOCTYPE icecast [<!ENTITY a 'Rock'><!ENTITY b '&a; {text}'>]><icecast>{mounts}</icecast>");
+    let mounts = read(file.as_bytes(), &[], &[]).unwrap().mounts;
+    assert_eq!(mounts.len(), 500);
+    assert_eq!(mounts[499].settings.clone().unwrap().genre.unwrap(), format!("Rock {text}"));
+}
+
+#[test]
 fn files_that_would_expand_without_bound_are_refused() {
     let each = |count: usize, text: &dyn Fn(usize) -> String| (0..count).map(text).collect::<String>();
     let entity =
         |value: &str, uses| format!("<!DOCTYPE a [<!ENTITY e '{value}'>]><icecast>{}</icecast>", "&e;".repeat(uses));
+    // The longest chain that the parser resolves, with each entity declared before the one that it refers to.
+    let chain =
+        each(9, &|n| format!("<!ENTITY e{n} '&e{};'>", n + 1)) + &format!("<!ENTITY e9 '{}'>", "x".repeat(100_000));
     let mounts = each(400, &|n| format!("<mount><mount-name>/{n}</mount-name></mount>"));
     let default = |bytes| {
         format!("<icecast><mount type='default'><genre>{}</genre></mount>{mounts}</icecast>", "g".repeat(bytes))
@@ -91,6 +104,7 @@ fn files_that_would_expand_without_bound_are_refused() {
     for (file, said) in [
         (entity(&"x".repeat(100_000), 1_000), "entities may expand"),
         (entity(&"&e;".repeat(100), 1_000), "entities may expand"),
+        (format!("<!DOCTYPE a [{chain}]><icecast>{}</icecast>", "&e0;".repeat(1_000)), "entities may expand"),
         (each(300, &|n| format!("<!ENTITY e{n} ''>")), "more than 256 XML entities"),
         (format!("<icecast{}/>", each(300, &|n| format!(" a{n}=''"))), "more than 256 attributes"),
         (each(200, &|n| format!("<a xmlns:n{n}='u'>")), "namespaces"),
