@@ -88,10 +88,16 @@ impl Station {
         let source = Tone::start(&cluster.testbed, Encoding::Mp3, &login, Host::Node(1), 400);
         wait_until("the mount is on air", TIMEOUT, || cluster.origin(1, &login.mount));
         let listener = Recording::start(&cluster.testbed, "live.mp3", Host::Node(1), &login.mount);
-        wait_until("the listener and the bit rate are reported", TIMEOUT, || {
+        // A title reaches the status with the next load report, so the probes cannot rely on the titles that they set.
+        let set_title = format!("GET /admin/metadata?mode=updinfo&mount={}&song=First", login.mount);
+        let authorization = http::basic_auth(&login.username, &login.password);
+        let response = http::request(http::FRONT, &set_title, &[&authorization], "").expect("the node answers");
+        assert_eq!(response.status, 200, "the title is accepted");
+        wait_until("the listener, the bit rate and the title are reported", TIMEOUT, || {
             let status = cluster.status(1);
             let mount = &status["mounts"][0];
-            (mount["listeners"] == 1 && mount["bitrate_bits_per_s"].as_u64() > Some(0)).then_some(())
+            let has_bitrate = mount["bitrate_bits_per_s"].as_u64() > Some(0);
+            (mount["listeners"] == 1 && has_bitrate && mount["title"] == "First").then_some(())
         });
         let grpc = Grpc::new(&cluster);
         Self { schema: grpc.schema(), grpc, login, _clients: (source, listener), cluster }
