@@ -27,6 +27,7 @@ mod parser;
 mod play_time;
 mod player_compatibility;
 pub mod playlist;
+pub mod playout;
 mod raw;
 mod sender_protocol;
 mod silence;

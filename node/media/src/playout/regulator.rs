@@ -1,0 +1,323 @@
+//! Decides which frames of one source are played, held or dropped.
+
+use std::time::Duration;
+
+use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
+use crate::{Cut, Numbered, Piece};
+
+/// A source is not read while this much of it is queued, in microseconds: two long HLS segments.
+const QUEUE_US_MAX: i64 = 20_000_000;
+/// The same for video, and for frames without a duration.
+const QUEUE_BYTES_MAX: usize = 8 << 20;
+/// A segmented source keeps this much in reserve, so that a late segment is not a stall, in microseconds.
+const SEGMENT_RESERVE_US: i64 = 12_000_000;
+/// On a mount without a clock, all audio of this first period is played at once. It becomes the first listeners' burst.
+const START_PERIOD: Duration = Duration::from_secs(2);
+/// A source on air has delivered its backlog when it has sent in real time for this long.
+const SETTLE: Duration = Duration::from_millis(300);
+/// The same for a source that waits. Another programme is playing, so there is time to be sure.
+const SETTLE_WAITING: Duration = Duration::from_secs(1);
+/// After a pause of this length, the next frames may be a backlog.
+const PAUSE: Duration = Duration::from_millis(1_500);
+/// The shortest queue in this period shows how much a source with a fast clock has gained.
+const DRIFT_WINDOW: Duration = Duration::from_secs(10);
+/// A gain is dropped when it reaches this size, in microseconds: once in 83 minutes at 200 ppm.
+const GAIN_US_MAX: i64 = 1_000_000;
+/// A longer frame is played as soon as a frame of this length would be, in microseconds.
+const FRAME_US_MAX: i64 = 1_000_000;
+
+/// How a source's backlog is treated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SourceKind {
+    /// An encoder or a relayed stream. It resumes live after any stall that is longer than the players' buffers.
+    Live,
+    /// `radioctl send` with a live input. It loses only audio that another programme has covered.
+    LiveSender,
+    /// `radioctl send` with a file. It resumes where it stopped.
+    File,
+    /// An HLS relay.
+    Segmented,
+}
+
+/// The next action for a source that is on air.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Append these pieces to the log.
+    Play(Vec<Numbered>),
+    /// Frames were dropped or inserted. Start a new splice, and append these headers and titles.
+    Splice(Vec<Numbered>),
+    /// Append this much of another programme, if the mount has one.
+    Fill(Duration),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    OffAir,
+    /// On air, but it is not yet known how much backlog will arrive.
+    Joining,
+    /// The next piece must be a join point.
+    Splicing,
+    Playing,
+}
+
+/// Arrival times, from which the end of a backlog is seen.
+#[derive(Clone, Copy, Debug)]
+struct Arrivals {
+    first: Duration,
+    last: Duration,
+    frame: Duration,
+    /// The source has sent no faster than real time since then.
+    steady_since: Duration,
+    steady_audio_us: i64,
+}
+
+/// The regulator of one source. It starts off air.
+#[derive(Debug)]
+pub struct Regulator {
+    kind: SourceKind,
+    state: State,
+    queue: Queue,
+    arrivals: Option<Arrivals>,
+    /// Whether the frames have reliable durations. If not, they are played as they arrive.
+    is_timed: bool,
+    /// Whether the source has missed time that it must not make up.
+    is_covered: bool,
+    /// Whether the log does not end with the piece before the queue.
+    needs_splice: bool,
+    start_period_end: Duration,
+    trend: LeadTrend,
+    /// A steady deficit that is filled at the next join point.
+    shortfall: Option<Duration>,
+    /// The start of the drift window, and the shortest queue in it.
+    window: Option<(Duration, i64)>,
+    /// The queue that the source has had from its start: it is a reserve, not drift.
+    reserve_us: Option<i64>,
+}
+
+impl Regulator {
+    /// A regulator for a new source.
+    #[must_use]
+    pub fn new(kind: SourceKind) -> Self {
+        Self {
+            kind,
+            state: State::OffAir,
+            queue: Queue::default(),
+            arrivals: None,
+            is_timed: true,
+            is_covered: false,
+            needs_splice: false,
+            start_period_end: Duration::ZERO,
+            trend: LeadTrend::default(),
+            shortfall: None,
+            window: None,
+            reserve_us: None,
+        }
+    }
+
+    /// The kind of its source.
+    #[must_use]
+    pub fn kind(&self) -> SourceKind {
+        self.kind
+    }
+
+    /// Sets whether the frames' durations add up to the play time. For video they need not.
+    pub fn set_timed(&mut self, is_timed: bool) {
+        self.is_timed = is_timed;
+    }
+
+    /// Sets the headers in force for a stream that another process began.
+    pub fn set_header(&mut self, header: Option<Cut>) {
+        self.queue.set_header(header);
+    }
+
+    /// Queues a piece that has arrived.
+    pub fn push(&mut self, now: Duration, piece: Numbered, buffer: PlayerBuffer) {
+        if matches!(piece.piece, Piece::Cut(_)) {
+            self.note_arrival(now, piece.piece.duration_us().into(), buffer);
+        }
+        self.queue.push(piece);
+        if self.is_covered && matches!(self.state, State::OffAir | State::Joining) {
+            self.queue.keep_newest(if self.is_timed { micros(buffer.most) + self.kept_us() } else { 0 });
+            while self.queue.bytes() >= QUEUE_BYTES_MAX {
+                self.queue.discard();
+            }
+        }
+    }
+
+    fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
+        let frame = duration(audio_us);
+        let new = Arrivals { first: now, last: now, frame, steady_since: now, steady_audio_us: 0 };
+        let Some(before) = self.arrivals.replace(new) else { return };
+        let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));
+        let steady_audio_us = before.steady_audio_us + audio_us;
+        let allowed_us = micros(now.saturating_sub(before.steady_since) * 5 / 4 + SETTLE + frame);
+        self.arrivals = Some(match pause < PAUSE && steady_audio_us <= allowed_us {
+            true => Arrivals { last: now, frame, steady_audio_us, ..before },
+            false => Arrivals { first: before.first, ..new },
+        });
+        // The players have run dry. Sending them all of the backlog would delay them for good.
+        if pause > buffer.most + PAUSE && self.state == State::Playing && self.kind != SourceKind::LiveSender {
+            (self.state, self.is_covered) = (State::Joining, self.kind != SourceKind::File);
+        }
+    }
+
+    /// The audio that a covered source keeps beyond the deficit.
+    fn kept_us(&self) -> i64 {
+        if self.kind == SourceKind::Segmented { SEGMENT_RESERVE_US } else { 0 }
+    }
+
+    /// Whether the source must not be read until more of the queue has been played.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        let is_trimmed = self.is_covered && matches!(self.state, State::OffAir | State::Joining);
+        !is_trimmed && (self.queue.audio_us() >= QUEUE_US_MAX || self.queue.bytes() >= QUEUE_BYTES_MAX)
+    }
+
+    /// Notes that the source is read more slowly than it could send. It is a recording, so its queue is not drift.
+    pub fn note_throttled(&mut self) {
+        (self.window, self.reserve_us) = (None, None);
+    }
+
+    /// Another programme plays instead of this source. Only its recent frames are kept from now on.
+    pub fn cover(&mut self) {
+        (self.state, self.is_covered, self.needs_splice) = (State::OffAir, true, true);
+    }
+
+    /// Whether the source has sent a frame within the last moments.
+    #[must_use]
+    pub fn is_sending(&self, now: Duration) -> bool {
+        self.queue.audio_us() > 0 || self.arrivals.is_some_and(|it| now <= it.last + it.frame + PAUSE)
+    }
+
+    /// Whether a source that is off air has new frames to go on air with. A covered source must also have delivered its backlog,
+    /// and must still be sending after that: a stalled server sends its old burst to each new connection.
+    #[must_use]
+    pub fn is_ready(&self, now: Duration) -> bool {
+        let Some(arrivals) = self.arrivals.filter(|_| self.queue.has_join_point()) else { return false };
+        if !self.is_covered {
+            return true;
+        }
+        let is_flowing =
+            arrivals.last >= arrivals.first + SETTLE_WAITING && now <= arrivals.last + arrivals.frame + PAUSE;
+        now >= arrivals.steady_since + SETTLE_WAITING && (is_flowing || self.kind == SourceKind::Segmented)
+    }
+
+    /// The source has claimed the mount.
+    pub fn go_on_air(&mut self) {
+        self.state = State::Joining;
+    }
+
+    /// The source continues at the end of the log, as after a hand-over.
+    pub fn resume(&mut self) {
+        self.state = State::Playing;
+    }
+
+    /// Whether [`Regulator::step`] may have a step later, even if nothing arrives.
+    #[must_use]
+    pub fn has_queued(&self) -> bool {
+        self.queue.front().is_some()
+    }
+
+    /// The next step, if one is due. The caller performs it, which advances the clock, and calls again.
+    pub fn step(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
+        match self.state {
+            State::OffAir => None,
+            State::Joining => self.join(now, clock, buffer),
+            State::Splicing => self.queue.seek_join_point().then(|| {
+                (self.state, self.needs_splice) = (State::Playing, false);
+                Step::Splice(self.queue.preamble())
+            }),
+            State::Playing => self.correct(now, clock).or_else(|| self.play(now, clock)),
+        }
+    }
+
+    /// The steps that play the whole queue, because the source has ended. The clock makes the next programme wait for it.
+    pub fn flush(&mut self) -> Vec<Step> {
+        let is_spliced = self.needs_splice || self.state == State::Splicing;
+        if self.state == State::OffAir || (is_spliced && !self.queue.seek_join_point()) {
+            return Vec::new();
+        }
+        (self.state, self.needs_splice) = (State::Playing, false);
+        let splice = is_spliced.then(|| Step::Splice(self.queue.preamble()));
+        splice.into_iter().chain([Step::Play(std::iter::from_fn(|| self.queue.pop()).collect())]).collect()
+    }
+
+    /// Fits the queue to the deficit: drops covered audio, or asks for a gap to be filled.
+    fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
+        let arrivals = self.arrivals.filter(|_| self.has_queued())?;
+        let is_sender = matches!(self.kind, SourceKind::LiveSender | SourceKind::File);
+        if self.kind != SourceKind::LiveSender || self.is_covered {
+            clock.limit_deficit(now, buffer.most.max(arrivals.frame));
+        }
+        let mut gap_us = 0;
+        match clock.deficit(now) {
+            None => self.start_period_end = now + START_PERIOD,
+            // A sender's backlog is on its way. Headers alone may be all that arrives for a long time.
+            Some(_) if (is_sender && !self.is_covered) || !self.is_timed || self.queue.audio_us() == 0 => {}
+            Some(deficit) => {
+                gap_us = micros(deficit) - self.queue.audio_us();
+                let is_settled = now >= arrivals.steady_since + SETTLE;
+                // With a larger deficit, players are about to run dry; unless they have, and the backlog is to be dropped.
+                let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || (self.is_covered && !self.needs_splice);
+                if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
+                    return None;
+                }
+                if self.is_covered {
+                    self.needs_splice |= self.queue.keep_newest((micros(deficit) + self.kept_us()).max(1));
+                }
+            }
+        }
+        self.reserve_us = self.is_covered.then(|| self.kept_us());
+        let is_filled = gap_us > TOLERANCE_US;
+        self.state = if self.needs_splice || is_filled || self.is_covered { State::Splicing } else { State::Playing };
+        (self.is_covered, self.trend, self.window, self.shortfall) = (false, LeadTrend::default(), None, None);
+        if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
+    }
+
+    /// Corrects an encoder clock that is slow or fast, and gaps that the source will not make up.
+    fn correct(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
+        if self.queue.starts_at_join_point()
+            && let Some(shortfall) = self.shortfall.take()
+        {
+            self.state = State::Splicing;
+            return Some(Step::Fill(shortfall.min(clock.deficit(now)?)));
+        }
+        let queued_us = self.queue.audio_us();
+        let (start, shortest_us) = self.window.get_or_insert((now, queued_us));
+        *shortest_us = queued_us.min(*shortest_us);
+        if now < *start + DRIFT_WINDOW {
+            return None;
+        }
+        let shortest_us = *shortest_us;
+        self.window = None;
+        let reserve_us = self.reserve_us.map_or(shortest_us, |reserve| reserve.min(shortest_us)).max(self.kept_us());
+        self.reserve_us = Some(reserve_us);
+        let gain_us = shortest_us - reserve_us;
+        let may_drop = self.kind != SourceKind::File && !self.is_full();
+        (may_drop && gain_us >= GAIN_US_MAX && self.queue.keep_newest(queued_us - gain_us))
+            .then(|| Step::Splice(self.queue.preamble()))
+    }
+
+    /// The pieces that are due.
+    fn play(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
+        let sets_clock = !self.is_timed || now < self.start_period_end;
+        let (lead_us, mut played_us, mut pieces) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
+        while let Some(length_us) = self.queue.front().map(|piece| i64::from(piece.piece.duration_us()))
+            && (sets_clock || lead_us + played_us + length_us.min(FRAME_US_MAX) <= TOLERANCE_US)
+        {
+            played_us += length_us;
+            pieces.extend(self.queue.pop());
+        }
+        if pieces.is_empty() {
+            return None;
+        }
+        if !self.is_timed {
+            clock.set_lead(now, -played_us);
+        } else if sets_clock && played_us > 0 {
+            clock.set_lead(now, clock.lead_us(now).map_or(-played_us, |lead| lead.min(-played_us)));
+        } else if played_us > 0 {
+            self.shortfall = self.trend.record(now, lead_us + played_us).or(self.shortfall);
+        }
+        Some(Step::Play(pieces))
+    }
+}

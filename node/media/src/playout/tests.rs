@@ -1,0 +1,193 @@
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::*;
+use crate::{Cut, FrameKind, Numbered, Piece};
+
+const BUFFER: PlayerBuffer =
+    PlayerBuffer { least: Duration::from_secs(5), most: Duration::from_secs(5), frame: Duration::ZERO };
+
+/// One source on one mount, with a fallback that always has audio.
+struct Station {
+    regulator: Regulator,
+    clock: PlayoutClock,
+    now: Duration,
+    frame: Duration,
+    sent: u64,
+    played: Vec<Range<u64>>,
+    filled: Duration,
+}
+
+impl Station {
+    fn new(kind: SourceKind, frame_ms: u64) -> Self {
+        let (regulator, frame) = (Regulator::new(kind), Duration::from_millis(frame_ms));
+        let (clock, now, filled) = (PlayoutClock::default(), Duration::ZERO, Duration::ZERO);
+        let mut station = Self { regulator, clock, now, frame, sent: 0, played: Vec::new(), filled };
+        station.regulator.go_on_air();
+        station.live(5);
+        station
+    }
+
+    fn send(&mut self, frames: u64) {
+        for _ in 0..frames {
+            self.sent += 1;
+            let cut = Cut { kind: FrameKind::Join, duration_us: self.frame.as_micros() as u32, data: Bytes::new() };
+            self.regulator.push(self.now, Numbered { next: self.sent, piece: Piece::Cut(cut) }, BUFFER);
+        }
+        while let Some(step) = self.regulator.step(self.now, &mut self.clock, BUFFER) {
+            match step {
+                Step::Play(pieces) => pieces.iter().for_each(|piece| self.play(piece.next)),
+                Step::Splice(_) => {}
+                Step::Fill(gap) => {
+                    self.filled += gap;
+                    self.clock.advance(self.now, micros(gap));
+                }
+            }
+        }
+    }
+
+    fn play(&mut self, next: u64) {
+        self.clock.advance(self.now, micros(self.frame));
+        match self.played.last_mut().filter(|run| run.end + 1 == next) {
+            Some(run) => run.end = next,
+            None => self.played.push(next - 1..next),
+        }
+    }
+
+    fn frames_in(&self, seconds: u64) -> u64 {
+        seconds * 1_000 / self.frame.as_millis() as u64
+    }
+
+    fn live(&mut self, seconds: u64) {
+        for _ in 0..self.frames_in(seconds) {
+            self.now += self.frame;
+            self.send(1);
+        }
+    }
+
+    /// The line delivers nothing for a time, and then all that waited.
+    fn stall(&mut self, seconds: u64) {
+        self.now += Duration::from_secs(seconds);
+        self.send(self.frames_in(seconds));
+    }
+
+    fn lead_ms(&self) -> i64 {
+        self.clock.lead_us(self.now).unwrap() / 1_000
+    }
+
+    fn unplayed_s(&self) -> u64 {
+        (self.sent - self.played.last().unwrap().end) / self.frames_in(1)
+    }
+}
+
+#[test]
+fn stall_within_the_buffer_loses_nothing() {
+    for frame_ms in [25, 1_000] {
+        let mut station = Station::new(SourceKind::Live, frame_ms);
+        for _ in 0..10 {
+            station.stall(3);
+            station.live(2);
+        }
+        assert_eq!((station.played.len(), station.filled, station.lead_ms()), (1, Duration::ZERO, 0));
+    }
+}
+
+#[test]
+fn encoder_resumes_live_after_a_long_stall_and_a_file_where_it_stopped() {
+    for (kind, runs, unplayed_s) in [(SourceKind::Live, 2, 0), (SourceKind::File, 1, 9)] {
+        let mut station = Station::new(kind, 25);
+        station.stall(15);
+        station.live(60);
+        assert_eq!((station.played.len(), station.unplayed_s()), (runs, unplayed_s), "{kind:?}");
+        assert!(station.lead_ms().abs() <= 500, "{kind:?}: {}", station.lead_ms());
+    }
+}
+
+#[test]
+fn covered_backlog_is_dropped() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    for _ in 0..10 {
+        station.regulator.cover();
+        station.stall(6);
+        assert!(!station.regulator.is_ready(station.now), "more backlog may follow");
+        station.live(2);
+        assert!(station.regulator.is_ready(station.now));
+        station.clock.set_lead(station.now, -200_000);
+        station.regulator.go_on_air();
+        station.live(3);
+        assert!(station.lead_ms().abs() < 100 && station.unplayed_s() == 0, "{}", station.lead_ms());
+    }
+}
+
+#[test]
+fn waiting_source_fills_the_gap_with_its_recent_frames() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator.cover();
+    station.live(3_600);
+    assert!(station.regulator.is_ready(station.now) && !station.regulator.is_full());
+    station.clock.set_lead(station.now, -3_000_000);
+    station.regulator.go_on_air();
+    station.send(0);
+    assert_eq!((station.played[1].clone().count(), station.filled, station.lead_ms()), (120, Duration::ZERO, 0));
+}
+
+#[test]
+fn old_burst_of_a_stalled_server_is_not_ready() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.cover();
+    station.send(160);
+    assert!((0..100).all(|tenth| !station.regulator.is_ready(station.now + Duration::from_millis(tenth * 100))));
+}
+
+#[test]
+fn gaps_between_connections_are_filled() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    for _ in 0..9 {
+        station.now += Duration::from_millis(1_500);
+        station.regulator = Regulator::new(SourceKind::Live);
+        station.regulator.go_on_air();
+        station.live(2);
+        assert_eq!(station.lead_ms(), 0);
+    }
+    assert_eq!((station.filled, station.played.len()), (Duration::from_millis(13_500), 1));
+}
+
+#[test]
+fn pause_without_backlog_is_filled() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.now += Duration::from_secs(2);
+    station.live(4);
+    assert_eq!((station.filled, station.lead_ms(), station.played.len()), (Duration::from_secs(2), 0, 1));
+}
+
+#[test]
+fn burst_of_a_new_source_is_held_and_not_lost() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.go_on_air();
+    station.send(160);
+    station.live(120);
+    assert_eq!((station.played.len(), station.lead_ms()), (1, 500));
+}
+
+#[test]
+fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
+    for period_us in [499_900, 500_100] {
+        let mut station = Station::new(SourceKind::Live, 500);
+        while station.now < Duration::from_secs(31 * 86_400) {
+            station.now += Duration::from_micros(period_us);
+            station.send(1);
+            assert!((-1_000..=500).contains(&station.lead_ms()), "{} ms at {:?}", station.lead_ms(), station.now);
+            assert!(station.unplayed_s() <= 2, "at {:?}", station.now);
+        }
+        assert!(station.played.len() < 31 * 24 * 2, "{} skips", station.played.len());
+    }
+}
+
+#[test]
+fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
+    assert_eq!(lacked_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
+    assert_eq!(lacked_after_fork(25_000_000, 0, -25_000_000), None, "it has played nothing");
+}

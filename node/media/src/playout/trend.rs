@@ -1,0 +1,40 @@
+//! Detects a deficit that a source is not going to make up.
+
+use std::time::Duration;
+
+use super::{TOLERANCE_US, duration};
+
+/// Longer than the jitter of a working line.
+const WINDOW: Duration = Duration::from_millis(1_500);
+/// A lead that changes by less between two windows is steady, in microseconds. A line that is catching up changes it by more.
+const STEADY_US: u64 = 150_000;
+/// Smaller deficits are left alone, so that a slow encoder clock is corrected rarely, in microseconds.
+const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;
+
+/// The highest lead in each of the last two windows in which audio was played.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LeadTrend {
+    /// The start of the current window, and its highest lead.
+    current: Option<(Duration, i64)>,
+    previous_us: Option<i64>,
+}
+
+impl LeadTrend {
+    /// Records the lead after audio was appended. Returns the deficit if it has been steady for two windows.
+    pub fn record(&mut self, now: Duration, lead_us: i64) -> Option<Duration> {
+        let (start, highest) = self.current.get_or_insert((now, lead_us));
+        *highest = lead_us.max(*highest);
+        if now < *start + WINDOW {
+            return None;
+        }
+        let highest = *highest;
+        self.current = None;
+        let previous = self.previous_us.replace(highest)?;
+        let deficit_us = -highest.max(previous);
+        if deficit_us < DEFICIT_MIN_US || highest.abs_diff(previous) > STEADY_US {
+            return None;
+        }
+        self.previous_us = None;
+        Some(duration(deficit_us))
+    }
+}
