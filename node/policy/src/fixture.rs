@@ -18,6 +18,7 @@ pub fn view() -> ClusterView {
         let mut load = Load { ready: true, listeners: 5, uptime_s: 60, icecast: "off".into(), ..Load::default() };
         if id < 3 {
             let log = MountLoad {
+                has_waiting_source: false,
                 epoch: 7,
                 seq: 100 - id,
                 live: true,

@@ -4,11 +4,13 @@ pub mod alias;
 pub mod balance;
 pub mod charset;
 pub mod chunked;
+pub mod claims;
 pub mod clocks;
 pub mod cluster_log;
 pub mod compaction;
 pub mod dns;
 pub mod doctor;
+pub mod epoch;
 pub mod event;
 #[cfg(test)]
 mod example;

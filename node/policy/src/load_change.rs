@@ -1,19 +1,22 @@
 //! What changed from one load report to the next. A node with a thousand mounts says little that is new in a second, and it is
 //! said to every other node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use autoradio_machine::MountName;
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
-use crate::{Load, MountLoad};
+use crate::{Load, MountLoad, claims::ClaimReport};
 
 /// A load, for who has the one before.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LoadChange {
-    /// What the node says of itself: whole, without its mounts.
+    /// What the node says of itself: whole, without its mounts and claims.
     node: Load,
     /// What is new of mounts.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -21,6 +24,9 @@ pub struct LoadChange {
     /// Mounts that it has no log of any more.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     gone: BTreeSet<MountName>,
+    /// Claim reports that are new or changed; `None` for one that was removed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    claims: BTreeMap<MountName, Option<ClaimReport>>,
 }
 
 /// What is new of a mount's log. Its names are those of [`MountLoad`].
@@ -43,6 +49,8 @@ struct MountChange {
     content_type: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     title: Option<Title>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    has_waiting_source: Option<bool>,
 }
 
 fn new<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
@@ -66,6 +74,7 @@ impl MountChange {
             codec: new(&before.codec, &after.codec),
             content_type: new(&before.content_type, &after.content_type),
             title: new(&before.title, &after.title),
+            has_waiting_source: new(&before.has_waiting_source, &after.has_waiting_source),
         }
     }
 
@@ -78,6 +87,7 @@ impl MountChange {
         take(&mut to.codec, self.codec);
         take(&mut to.content_type, self.content_type);
         take(&mut to.title, self.title);
+        take(&mut to.has_waiting_source, self.has_waiting_source);
     }
 }
 
@@ -92,8 +102,11 @@ impl LoadChange {
             let is_new = known.is_none_or(|known| known != log);
             is_new.then(|| (name.clone(), MountChange::between(known.unwrap_or(&nothing), log)))
         };
+        let claims = before.claims.keys().chain(after.claims.keys());
+        let claims = claims.filter(|name| before.claims.get(*name) != after.claims.get(*name));
         Self {
-            node: Load { mounts: BTreeMap::new(), ..after.clone() },
+            claims: claims.map(|name| (name.clone(), after.claims.get(name).cloned())).collect(),
+            node: Load { mounts: BTreeMap::new(), claims: Arc::default(), ..after.clone() },
             mounts: after.mounts.iter().filter_map(changed).collect(),
             gone: before.mounts.keys().filter(|name| !after.mounts.contains_key(*name)).cloned().collect(),
         }
@@ -107,7 +120,14 @@ impl LoadChange {
         for (name, change) in self.mounts {
             change.apply(mounts.entry(name).or_default());
         }
-        Load { mounts, ..self.node }
+        let mut claims = before.claims.clone();
+        for (name, report) in self.claims {
+            match report {
+                Some(report) => Arc::make_mut(&mut claims).insert(name, report),
+                None => Arc::make_mut(&mut claims).remove(&name),
+            };
+        }
+        Load { mounts, claims, ..self.node }
     }
 }
 
@@ -117,6 +137,7 @@ impl LoadChange {
 pub fn is_news(before: &Load, after: &Load) -> bool {
     let state = |load: &Load| (load.ready, load.disk_full);
     state(before) != state(after)
+        || before.claims != after.claims
         || before.icecast != after.icecast
         || before.transcoder.codecs != after.transcoder.codecs
         || !before.unreached.keys().eq(after.unreached.keys())
@@ -138,13 +159,26 @@ mod tests {
         let numbers = (0..3_u64, 0..3_u64, any::<bool>(), 0..3_u32, 0..3_u64);
         (numbers, "[ab]?", "[ab]?").prop_map(|((epoch, seq, live, listeners, bitrate_bits_per_s), codec, title)| {
             let (content_type, title) = (title.clone(), title.as_str().into());
-            MountLoad { epoch, seq, live, listeners, bitrate_bits_per_s, codec, content_type, title }
+            MountLoad {
+                epoch,
+                seq,
+                live,
+                listeners,
+                bitrate_bits_per_s,
+                codec,
+                content_type,
+                title,
+                has_waiting_source: seq == 0,
+            }
         })
     }
 
     fn load() -> impl Strategy<Value = Load> {
         let mounts = prop::collection::btree_map("/[a-d]".prop_map(|path| name(&path)), log(), 0..4);
-        (0..3_u64, any::<bool>(), mounts).prop_map(|(sequence, ready, mounts)| Load {
+        let report = (0..3_u64).prop_map(|released| ClaimReport { released, ..ClaimReport::default() });
+        let claims = prop::collection::btree_map("/[a-d]".prop_map(|path| name(&path)), report, 0..4);
+        (0..3_u64, any::<bool>(), mounts, claims).prop_map(|(sequence, ready, mounts, claims)| Load {
+            claims: Arc::new(claims),
             sequence,
             ready,
             mounts,

@@ -31,6 +31,8 @@ pub struct ClusterSettings {
     pub acme_directory: String,
     /// How long browsers are to insist on HTTPS, in seconds; 0 where they are not told to.
     pub hsts_s: u32,
+    /// Whether a node without a majority rejects new sources, because it cannot know of revoked passwords.
+    pub sources_need_majority: bool,
 }
 
 impl Default for ClusterSettings {
@@ -59,6 +61,7 @@ impl ClusterSettings {
             acme_email: text(Setting::AcmeEmail).to_owned(),
             acme_directory: text(Setting::AcmeDirectory).to_owned(),
             hsts_s: seconds(Setting::Hsts),
+            sources_need_majority: text(Setting::SourcesNeedMajority) == "true",
         }
     }
 
@@ -81,6 +84,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         Setting::Hold => "30s",
         Setting::LbPolicy => DEFAULT_LB_POLICY,
         Setting::Autopilot => "true",
+        Setting::SourcesNeedMajority => "false",
     }
 }
 

@@ -7,6 +7,7 @@ use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    claims::ClaimReports,
     https::HttpsLoad,
     reach::{Told, Unreached},
     settings::ClusterSettings,
@@ -111,6 +112,9 @@ pub struct Load {
     /// Each mount that this node holds a log of.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub mounts: BTreeMap<MountName, MountLoad>,
+    /// The claims that this node holds or has just released.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub claims: Arc<ClaimReports>,
 }
 
 /// A mount's log on one node.
@@ -133,4 +137,6 @@ pub struct MountLoad {
     pub content_type: String,
     /// The title now, without its URL.
     pub title: Title,
+    /// Whether a source is connected to this node and waits for the mount.
+    pub has_waiting_source: bool,
 }

@@ -98,6 +98,9 @@ impl CoreTasks<'_> {
             let (peers, raft, loads, own) = (peers.clone(), raft.clone(), loads.clone(), own.clone());
             membership::report_to_all(peers, raft, loads, own, process.clone(), lasting.clone(), stop)
         });
+        self.lasting.keep("claim reports", (raft(), self.loads.clone()), |(raft, loads), stop| {
+            raft::follow_claim_reports(raft.clone(), loads.clone(), stop)
+        });
         self.lasting.keep("the view", (raft(), self.loads.clone(), pictures), |(raft, loads, pictures), stop| {
             view::keep_view(raft.clone(), loads.clone(), pictures.clone(), stop)
         });

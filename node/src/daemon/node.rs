@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::{
     membership::Process,
     peer::{Loads, Peers},
-    raft::{self, CatalogObserver, PeerTransport, RaftHandle},
+    raft::{self, CatalogObserver, ClaimTable, PeerTransport, RaftHandle},
     trust::{JoinToken, Keyring, Wire},
     view::{self, ViewHandle},
 };
@@ -206,13 +206,14 @@ impl Core {
     async fn start(config: Config, found: identity::Found, listeners: Vec<TcpListener>) -> Result<Self, StartError> {
         let config = Arc::new(config);
         let watch_hub = Arc::new(WatchHub::default());
-        let (observer, catalog) = CatalogObserver::channel(vec![watch_hub.clone()]);
+        let claims = ClaimTable::new(found.identity.node_id);
+        let observer = CatalogObserver::new(claims.clone(), vec![watch_hub.clone()]);
         let first = identity::first_urls(found.birth.as_ref());
         let keyring = Keyring::open(&config.data_dir, &found.identity)?;
         if keyring.wire() == Wire::Plain {
             tracing::warn!("{PLAIN}");
         }
-        let peers = Peers::new(found.identity.clone(), keyring, first, catalog.clone());
+        let peers = Peers::new(found.identity.clone(), keyring, first, claims.watch_catalog());
         let transport = Arc::new(PeerTransport::new(peers.clone()));
         let options = Options {
             heartbeat: config.heartbeat,
@@ -227,7 +228,7 @@ impl Core {
         // What was on disk was applied before anybody watched.
         consensus.read(|machine| observer.publish(machine));
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);
-        let raft = RaftHandle::new(consensus, identity, peers.clone(), catalog, quota_bytes, config.given.clone());
+        let raft = RaftHandle::new(consensus, identity, peers.clone(), claims, quota_bytes, config.given.clone());
         let loads = Loads::new(found.identity.node_id);
         let process = Process::new()?;
         let (pictures, view) = ViewHandle::channel(view::picture(&raft, &loads));

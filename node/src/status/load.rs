@@ -14,7 +14,7 @@ fn complaint(ctx: &Context) -> String {
     outdated.or_else(|| ctx.config.places.complaint()).unwrap_or_default()
 }
 
-/// This node's report, with what it holds of each mount. Each call counts one up, so that one task should call it, once a second.
+/// This node's report, with what it holds of each mount. Each call takes the next sequence number, so only one task calls it.
 #[must_use]
 pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
     let (metrics, air) = (&ctx.metrics, &ctx.metrics.air);
@@ -42,5 +42,6 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         refused: ctx.air.on_air.shows().refused(),
         transcoder: ctx.air.transcoders.load(),
         mounts,
+        claims: ctx.raft.claims().own(),
     }
 }

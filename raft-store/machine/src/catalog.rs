@@ -25,8 +25,7 @@ pub struct Catalog {
     pub members: SharedMap<NodeId, Arc<Member>>,
     /// Source leases by mount.
     pub origins: SharedMap<MountName, Claim>,
-    /// Revisions at which the mounts were created: a mount that was deleted and made anew is another, and every epoch of
-    /// its own is beyond.
+    /// Revisions at which the mounts were created: a mount that was deleted and made anew is another one.
     pub created: SharedMap<MountName, u64>,
     /// The URLs that are told of events.
     pub hooks: Arc<[Hook]>,
@@ -41,7 +40,7 @@ pub struct Catalog {
 /// A source lease that is held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The fencing number: mod revision of the key.
+    /// The fencing number: [`Origin::epoch`], or else the mod revision of the key.
     pub epoch: u64,
     /// Who holds it.
     pub origin: Arc<Origin>,
@@ -132,6 +131,6 @@ impl Catalog {
 impl Claim {
     fn of(kv: &KeyValue) -> Option<Self> {
         let origin = Arc::new(Origin::from_json(&kv.value).ok()?);
-        Some(Self { epoch: u64::try_from(kv.mod_revision).ok()?, origin })
+        Some(Self { epoch: origin.epoch.or(u64::try_from(kv.mod_revision).ok())?, origin })
     }
 }

@@ -29,8 +29,10 @@ impl Level {
     /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs. `apply` checks
     /// the rights for changes of mounts, and no longer checks reserved paths.
     pub const THIRD: Self = Self(3);
+    /// Nodes choose their own epochs, and claim mounts without a majority. `apply` is unchanged.
+    pub const FOURTH: Self = Self(4);
     /// What this version knows.
-    pub const KNOWN: Self = Self::THIRD;
+    pub const KNOWN: Self = Self::FOURTH;
 
     /// The level after this one.
     #[must_use]

@@ -9,7 +9,7 @@ use crate::{
     Revision, TxnRequest,
 };
 
-/// Who holds a mount's source lease. Its epoch is the mod revision of its key, and not in the value.
+/// The holder of a mount's claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The node that the source is connected to, hex in JSON.
@@ -37,6 +37,17 @@ pub struct Origin {
     /// Who the source is, if it numbers its frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderTurn>,
+    /// The epoch that the node chose, from [`crate::Level::FOURTH`] on. Without one, the epoch is the mod revision of the key.
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<u64>,
+    /// Why a fallback plays: `the source stalled`. Empty for other claims.
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
+/// Earlier versions ignored these fields whatever their type, so a wrong type must not invalidate a stored claim (invariant 6).
+fn or_default<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(from: D) -> Result<T, D::Error> {
+    Ok(T::deserialize(serde_json::Value::deserialize(from)?).unwrap_or_default())
 }
 
 /// One connection of a sender that numbers its frames.
@@ -106,7 +117,7 @@ impl Origin {
 }
 
 /// Claims a mount's source lease if its key still has the revision that the claimant saw (0: no claim).
-/// The revision of the put is the epoch. Where the key has another revision, the answer holds the present claim.
+/// If the key has another revision, the response contains the present claim.
 #[must_use]
 pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: &Origin, lease: LeaseId) -> TxnRequest {
     let key = origin_key(mount);
@@ -122,11 +133,11 @@ pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: 
     }
 }
 
-/// Gives a source lease back, if it is still the one of this epoch.
+/// Deletes a claim if its key still has this mod revision.
 #[must_use]
-pub fn release_origin(mount: &MountName, epoch: u64) -> TxnRequest {
+pub fn release_origin(mount: &MountName, mod_revision: u64) -> TxnRequest {
     let key = origin_key(mount);
-    let revision = Revision::try_from(epoch).unwrap_or(Revision::MAX);
+    let revision = Revision::try_from(mod_revision).unwrap_or(Revision::MAX);
     TxnRequest {
         compare: vec![unchanged(key.clone(), revision)],
         success: vec![Op::Delete(DeleteRequest { key, ..DeleteRequest::default() })],

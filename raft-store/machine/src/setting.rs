@@ -51,6 +51,8 @@ pub enum Setting {
     AcmeDirectory,
     /// How long browsers are to insist on HTTPS.
     Hsts,
+    /// Whether a node without a majority rejects new sources.
+    SourcesNeedMajority,
 }
 
 /// Texts of settings, as [`Setting::parse`] gives them. One that is empty was decided to be as it is by default; one that is
@@ -59,7 +61,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// All there are, as they are shown.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -71,6 +73,7 @@ impl Setting {
         Self::AcmeEmail,
         Self::AcmeDirectory,
         Self::Hsts,
+        Self::SourcesNeedMajority,
     ];
 
     /// Its name: in its key, for radioctl, and as the daemon's option.
@@ -88,6 +91,7 @@ impl Setting {
             Self::AcmeEmail => "acme-email",
             Self::AcmeDirectory => "acme-directory",
             Self::Hsts => "hsts",
+            Self::SourcesNeedMajority => "sources-need-majority",
         }
     }
 
@@ -132,7 +136,7 @@ impl Setting {
             Self::LbPolicy => {
                 text.parse().map(|policy: LbPolicy| policy.to_string()).map_err(|error| error.to_string())
             }
-            Self::Autopilot => switch(text),
+            Self::Autopilot | Self::SourcesNeedMajority => switch(text),
             Self::AcmeEmail => email(text),
             Self::AcmeDirectory => directory(text),
             Self::Hsts => time(text, HSTS_MS_MAX),

@@ -205,6 +205,7 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
         priority: sender.priority,
         dj: sender.dj,
         sender: sender_of(head),
+        ..Origin::default()
     };
     let catalog = ctx.raft.catalog();
     let mut origin = match &transcoder {

@@ -411,6 +411,7 @@ impl LiveMount {
             codec: self.codec(),
             content_type,
             title: title.map(|title| title.without_url()).unwrap_or_default(),
+            has_waiting_source: false,
         }
     }
 }

@@ -30,11 +30,14 @@ use crate::{
 /// How often a node says how it is.
 const EVERY: Duration = Duration::from_secs(1);
 
+/// The shortest time between two reports. A change of claims is reported at once, but many changes share one report.
+const SPACING: Duration = Duration::from_millis(100);
+
 /// First and longest wait before a member is called again.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// Gathers this node's load once a second, for `loads` and for `sender`'s receivers, until `stop`; and at once when
-/// `leaving`, so that the others send nobody here any more. Its numbers must grow.
+/// Gathers this node's load once a second, for `loads` and for `sender`'s receivers, until `stop`; and at once when its claims
+/// change or it is `leaving`, so that the others send nobody here any more. Its numbers must grow.
 pub async fn refresh_own_load(
     gather: impl Fn() -> Load,
     raft: RaftHandle,
@@ -45,13 +48,16 @@ pub async fn refresh_own_load(
 ) {
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut said_good_bye = false;
+    let (mut said_good_bye, mut claims, mut gathered) = (false, raft.claims().watch_own(), tokio::time::Instant::now());
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             () = leaving.cancelled(), if !said_good_bye => said_good_bye = true,
             _ = tick.tick() => {}
+            Ok(()) = claims.changed() => tokio::time::sleep_until(gathered + SPACING).await,
         }
+        claims.mark_unchanged();
+        gathered = tokio::time::Instant::now();
         let load = Arc::new(gather());
         loads.put(raft.node_id(), load.clone());
         let next = sender.value().then(load);

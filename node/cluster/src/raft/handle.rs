@@ -13,7 +13,7 @@ use autoradio_watched::{News, Watched};
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 
-use super::{Proposals, RaftError, TokenKeeper, forward, reads::Reads};
+use super::{ClaimTable, Proposals, RaftError, TokenKeeper, forward, reads::Reads};
 use crate::peer::Peers;
 
 /// How long a proposal or read may take before its outcome is unknown (etcd: 5 s and an election).
@@ -36,6 +36,7 @@ struct Inner {
     identity: Identity,
     peers: Peers,
     catalog: watch::Receiver<Catalog>,
+    claims: ClaimTable,
     lease: watch::Sender<Option<LeaseId>>,
     leases: Mutex<LeaseKeeper>,
     tokens: Mutex<TokenKeeper>,
@@ -63,7 +64,7 @@ impl RaftHandle {
         consensus: Consensus,
         identity: Identity,
         peers: Peers,
-        catalog: watch::Receiver<Catalog>,
+        claims: ClaimTable,
         quota_bytes: u64,
         given: Settings,
     ) -> Self {
@@ -78,7 +79,8 @@ impl RaftHandle {
                 consensus,
                 identity,
                 peers,
-                catalog,
+                catalog: claims.watch_catalog(),
+                claims,
                 lease: watch::Sender::new(None),
                 leases: Mutex::default(),
                 tokens: Mutex::default(),
@@ -256,7 +258,19 @@ impl RaftHandle {
         self.inner.consensus.read(f)
     }
 
-    /// Mounts, members and origins as this node has applied them.
+    /// This node's claims, and the stored catalog without any reported claims.
+    #[must_use]
+    pub fn claims(&self) -> &ClaimTable {
+        &self.inner.claims
+    }
+
+    /// Whether this node knows a leader, which means that it reaches a majority.
+    #[must_use]
+    pub fn has_majority(&self) -> bool {
+        self.inner.consensus.watch_leader().value().is_some()
+    }
+
+    /// The catalog as this node has applied it, with the claims that are in force, stored or not.
     #[must_use]
     pub fn catalog(&self) -> Catalog {
         self.inner.catalog.value()

@@ -2,6 +2,7 @@
 
 mod authenticate;
 mod authorised;
+mod claim_table;
 mod compactor;
 mod error;
 mod forward;
@@ -20,6 +21,7 @@ mod transport;
 mod value_check;
 
 pub use authorised::HeldToken;
+pub use claim_table::{ClaimTable, follow_claim_reports};
 pub use compactor::compact_by_itself;
 pub use error::RaftError;
 pub use handle::{PROPOSE_TIMEOUT, RaftHandle};

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Catalog, Event, LogIndex, Machine};
+use autoradio_machine::{Event, LogIndex, Machine};
 use autoradio_store::Observer;
-use tokio::sync::watch;
+
+use super::ClaimTable;
 
 /// Is told of every applied batch besides the catalog. The place of the etcd API's watch hub. Must not block.
 pub trait AppliedSink: Send + Sync + 'static {
@@ -14,35 +15,22 @@ pub trait AppliedSink: Send + Sync + 'static {
     fn restored(&self, machine: &Machine, index: LogIndex);
 }
 
-/// Publishes each new [`Catalog`], and passes on to the sinks.
+/// Publishes each new catalog, and passes on to the sinks.
 pub struct CatalogObserver {
-    catalog: watch::Sender<Catalog>,
+    claims: ClaimTable,
     sinks: Vec<Arc<dyn AppliedSink>>,
 }
 
 impl CatalogObserver {
-    /// An observer that feeds the receiver returned, and then `sinks` in order.
+    /// An observer that feeds `claims`, and then `sinks` in order.
     #[must_use]
-    pub fn channel(sinks: Vec<Arc<dyn AppliedSink>>) -> (Arc<Self>, watch::Receiver<Catalog>) {
-        let (catalog, receiver) = watch::channel(Catalog::default());
-        (Arc::new(Self { catalog, sinks }), receiver)
+    pub fn new(claims: ClaimTable, sinks: Vec<Arc<dyn AppliedSink>>) -> Arc<Self> {
+        Arc::new(Self { claims, sinks })
     }
 
     /// Publishes the catalog as `machine` has it now.
     pub fn publish(&self, machine: &Machine) {
-        let new = machine.catalog();
-        self.catalog.send_if_modified(|old| {
-            // Maps share their roots as long as nothing in them changed; the revision alone (a write elsewhere in the
-            // store) wakes nobody.
-            let same = old.mounts.ptr_eq(&new.mounts)
-                && old.members.ptr_eq(&new.members)
-                && old.acme_challenge == new.acme_challenge
-                && old.origins.ptr_eq(&new.origins)
-                && old.transcoders.ptr_eq(&new.transcoders)
-                && Arc::ptr_eq(&old.settings, &new.settings);
-            *old = new;
-            !same
-        });
+        self.claims.set_stored(machine.catalog());
     }
 }
 

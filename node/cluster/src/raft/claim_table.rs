@@ -1,0 +1,219 @@
+//! Publishes the catalog with the claims that are in force: the stored ones, this node's, and those that others report.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::{Catalog, MountName, NodeId, SharedMap};
+use autoradio_policy::claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported};
+use autoradio_watched::Watched;
+use futures_util::future::BoxFuture;
+use tokio::{sync::watch, time::Instant};
+use tokio_util::sync::CancellationToken;
+use tracing_mutex::stdsync::Mutex;
+
+use super::RaftHandle;
+use crate::peer::Loads;
+
+/// How often the age of reports is checked.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+/// A longer time between two polls means that this process was paused. The other nodes were not unreachable for it.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+/// Every reachable node has reported this long after a start or a pause: a reporter retries after 2 s at most.
+const REPORTS_DUE: Duration = Duration::from_secs(3);
+
+/// The claims known to this node. Clones share them.
+#[derive(Clone)]
+pub struct ClaimTable(Arc<Shared>);
+
+struct Shared {
+    me: NodeId,
+    inputs: Mutex<Inputs>,
+    catalog: watch::Sender<Catalog>,
+    own: watch::Sender<Arc<ClaimReports>>,
+    is_informed: watch::Sender<bool>,
+}
+
+#[derive(Default)]
+struct Inputs {
+    stored: Catalog,
+    reported: Reported,
+}
+
+impl ClaimTable {
+    /// An empty table for the node `me`.
+    #[must_use]
+    pub fn new(me: NodeId) -> Self {
+        let (catalog, own, is_informed) =
+            (watch::Sender::default(), watch::Sender::default(), watch::Sender::default());
+        Self(Arc::new(Shared { me, inputs: Mutex::default(), catalog, own, is_informed }))
+    }
+
+    /// The catalog with the claims in force, as it changes.
+    #[must_use]
+    pub fn watch_catalog(&self) -> watch::Receiver<Catalog> {
+        self.0.catalog.subscribe()
+    }
+
+    /// The catalog with only the claims that a majority has stored.
+    #[must_use]
+    pub fn stored(&self) -> Catalog {
+        self.with_inputs(|inputs| inputs.stored.clone())
+    }
+
+    /// This node's reports.
+    #[must_use]
+    pub fn own(&self) -> Arc<ClaimReports> {
+        self.0.own.value()
+    }
+
+    pub(crate) fn watch_own(&self) -> watch::Receiver<Arc<ClaimReports>> {
+        self.0.own.subscribe()
+    }
+
+    /// Whether the other nodes have had time to report since this process started or was paused. Until then, a mount that looks
+    /// free may have a source, so only the store may decide a claim.
+    #[must_use]
+    pub fn is_informed(&self) -> bool {
+        self.0.is_informed.value()
+    }
+
+    /// Edits this node's report on a mount. The catalog shows the result when this returns.
+    pub fn edit(&self, mount: &MountName, edit: impl FnOnce(&mut ClaimReport)) {
+        self.change_own(|own, stored| {
+            let created = stored.created(mount);
+            let report = own.entry(mount.clone()).or_default();
+            if report.created != created {
+                *report = ClaimReport { created, released: report.highest(), ..ClaimReport::default() };
+            }
+            edit(report);
+        });
+    }
+
+    /// Removes the reports for which `keep` is false.
+    pub fn retain(&self, keep: impl Fn(&MountName, &ClaimReport) -> bool) {
+        self.change_own(|own, _| own.retain(|mount, report| keep(mount, report)));
+    }
+
+    fn change_own(&self, change: impl FnOnce(&mut ClaimReports, &Catalog)) {
+        self.with_inputs(|inputs| {
+            let before = self.own();
+            let mut own = ClaimReports::clone(&before);
+            change(&mut own, &inputs.stored);
+            if own != *before {
+                let own = Arc::new(own);
+                inputs.reported.reports.insert(self.0.me, own.clone());
+                self.publish(inputs.reported.apply(&inputs.stored));
+                self.0.own.send_replace(own);
+            }
+        });
+    }
+
+    pub(super) fn set_stored(&self, stored: Catalog) {
+        self.with_inputs(|inputs| {
+            let before = std::mem::replace(&mut inputs.stored, stored.clone());
+            let has_same_claims = before.origins.ptr_eq(&stored.origins)
+                && before.transcoders.ptr_eq(&stored.transcoders)
+                && before.created.ptr_eq(&stored.created);
+            self.publish(if has_same_claims {
+                let (origins, transcoders) = self.0.catalog.look(|now| (now.origins.clone(), now.transcoders.clone()));
+                Catalog { origins, transcoders, ..stored }
+            } else {
+                inputs.reported.apply(&stored)
+            });
+        });
+    }
+
+    fn set_reported(&self, mut reported: Reported) {
+        self.with_inputs(|inputs| {
+            reported.reports.insert(self.0.me, self.own());
+            if reported != inputs.reported {
+                self.publish(reported.apply(&inputs.stored));
+                inputs.reported = reported;
+            }
+        });
+    }
+
+    fn with_inputs<R>(&self, f: impl FnOnce(&mut Inputs) -> R) -> R {
+        f(&mut self.0.inputs.lock().expect("nothing panics while it holds the claims"))
+    }
+
+    fn publish(&self, mut new: Catalog) {
+        self.0.catalog.send_if_modified(|old| {
+            // Maps share their roots while nothing in them changes. A new revision alone wakes nobody.
+            let is_same = share_if_equal(&old.origins, &mut new.origins)
+                & share_if_equal(&old.transcoders, &mut new.transcoders)
+                && old.mounts.ptr_eq(&new.mounts)
+                && old.members.ptr_eq(&new.members)
+                && old.acme_challenge == new.acme_challenge
+                && Arc::ptr_eq(&old.settings, &new.settings);
+            *old = new;
+            !is_same
+        });
+    }
+}
+
+/// Makes `new` share its root with `old` if they are equal, because readers compare by `ptr_eq`.
+fn share_if_equal<V: Clone + Eq>(old: &SharedMap<MountName, V>, new: &mut SharedMap<MountName, V>) -> bool {
+    let is_equal = old.ptr_eq(new) || old == new;
+    if is_equal {
+        *new = old.clone();
+    }
+    is_equal
+}
+
+/// Feeds the other nodes' claim reports into the table, and expires those of unreachable nodes, until `stop`.
+pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationToken) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (table, mut news, expiry) = (raft.claims(), loads.watch(), Duration::from_millis(EXPIRY_MS));
+        let (mut polled, mut awake_since, mut majority_seen) = (Instant::now(), Instant::now(), Instant::now());
+        loop {
+            if std::mem::replace(&mut polled, Instant::now()).elapsed() >= PAUSE_MIN {
+                (awake_since, majority_seen) = (polled, polled);
+            }
+            if raft.has_majority() {
+                majority_seen = polled;
+            }
+            let (heard, awake, members) = (loads.heard(), awake_since.elapsed(), raft.catalog().members);
+            let age =
+                |node: &NodeId| heard.get(node).map_or(Duration::MAX, |heard| Duration::from_millis(heard.age_ms));
+            let others = || members.keys().copied().filter(|node| *node != raft.node_id());
+            table.set_reported(Reported {
+                reports: others().filter_map(|node| Some((node, heard.get(&node)?.load.claims.clone()))).collect(),
+                expired: others().filter(|node| age(node).min(awake) >= expiry).collect(),
+                is_store_stale: majority_seen.elapsed() >= expiry,
+            });
+            table.0.is_informed.send_replace(awake >= REPORTS_DUE || others().all(|node| age(&node) <= awake));
+            tokio::select! {
+                () = stop.cancelled() => return,
+                () = tokio::time::sleep(POLL_EVERY) => {}
+                Ok(()) = news.changed() => {}
+            }
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Origin;
+
+    use super::*;
+
+    #[test]
+    fn own_claim_is_in_force_at_once_and_only_changes_wake_readers() {
+        let (table, mount) = (ClaimTable::new(1), MountName::parse("/a").unwrap());
+        let stored = Catalog { created: SharedMap::unit(mount.clone(), 3), ..Catalog::default() };
+        table.set_stored(stored.clone());
+        let mut catalogs = table.watch_catalog();
+        let origin = Arc::new(Origin { node: 1, epoch: Some(9), ..Origin::default() });
+        table.edit(&mount, |report| report.held = Some(origin));
+        assert!(catalogs.has_changed().unwrap() && catalogs.value().origins[&mount].epoch == 9);
+        assert!(table.stored().origins.is_empty());
+
+        catalogs.mark_unchanged();
+        table.set_stored(Catalog { revision: 8, ..stored.clone() });
+        table.set_reported(Reported { expired: vec![2], ..Reported::default() });
+        assert!(!catalogs.has_changed().unwrap() && catalogs.value().origins.contains_key(&mount));
+
+        table.set_stored(Catalog { created: SharedMap::unit(mount, 10), ..stored });
+        assert!(catalogs.value().origins.is_empty(), "the mount was deleted and created again");
+    }
+}

@@ -1,0 +1,201 @@
+//! Decides which claims are in force, from the store and from what each node reports (invariant 5).
+//!
+//! A node reports its claims whether or not a majority has stored them. Of the claims on a mount, the one with the highest
+//! epoch is in force. So nodes that reach each other agree, with or without a majority.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use autoradio_machine::{Catalog, Claim, MountName, NodeId, Origin, Revision, SharedMap, Transcoding};
+use serde::{Deserialize, Serialize};
+
+/// The claims of a node that is unreachable for this long expire. It equals the time to live of the node's lease.
+pub const EXPIRY_MS: u64 = 10_000;
+
+/// One node's reports, by mount.
+pub type ClaimReports = BTreeMap<MountName, ClaimReport>;
+
+/// A node's report on its own claims on one mount. Versions meet here: a missing field has its default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClaimReport {
+    /// The revision at which the mount was created. A report on a deleted mount does not apply to a new one of that name.
+    pub created: u64,
+    /// The claim that the node holds. Its [`Origin::epoch`] is set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held: Option<Arc<Origin>>,
+    /// The node has released its claims up to this epoch, even if the store still has one.
+    pub released: u64,
+    /// Set while the node transcodes this mount without a stored lease: the store's revision when it began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transcoding: Option<Revision>,
+}
+
+impl ClaimReport {
+    /// The claim that the node holds.
+    #[must_use]
+    pub fn claim(&self) -> Option<Claim> {
+        let origin = self.held.clone()?;
+        Some(Claim { epoch: origin.epoch?, origin })
+    }
+
+    /// The highest epoch that the node has used.
+    #[must_use]
+    pub fn highest(&self) -> u64 {
+        self.held.as_ref().and_then(|origin| origin.epoch).unwrap_or(0).max(self.released)
+    }
+}
+
+/// The inputs of [`Reported::apply`] besides the store.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reported {
+    /// Each node's last reports, including this node's.
+    pub reports: BTreeMap<NodeId, Arc<ClaimReports>>,
+    /// The nodes that have been unreachable for [`EXPIRY_MS`].
+    pub expired: Vec<NodeId>,
+    /// Whether this node has had no majority for [`EXPIRY_MS`], so that no leader has deleted the expired nodes' keys.
+    pub is_store_stale: bool,
+}
+
+impl Reported {
+    /// The stored catalog with the claims and transcoding leases that are in force.
+    #[must_use]
+    pub fn apply(&self, stored: &Catalog) -> Catalog {
+        Catalog { origins: self.origins(stored), transcoders: self.transcoders(stored), ..stored.clone() }
+    }
+
+    /// The reports of reachable nodes on mounts that exist.
+    fn current<'a>(&'a self, stored: &'a Catalog) -> impl Iterator<Item = (NodeId, &'a MountName, &'a ClaimReport)> {
+        let reachable = self.reports.iter().filter(|(node, _)| !self.expired.contains(node));
+        let all = reachable.flat_map(|(node, reports)| reports.iter().map(|(mount, report)| (*node, mount, report)));
+        all.filter(|(_, mount, report)| stored.created.get(*mount) == Some(&report.created))
+    }
+
+    fn is_gone(&self, node: NodeId) -> bool {
+        self.is_store_stale && self.expired.contains(&node)
+    }
+
+    fn origins(&self, stored: &Catalog) -> SharedMap<MountName, Claim> {
+        let mut origins = stored.origins.clone();
+        for (mount, claim) in &stored.origins {
+            let report = self.reports.get(&claim.origin.node).and_then(|reports| reports.get(mount));
+            if self.is_gone(claim.origin.node) || report.is_some_and(|report| report.released >= claim.epoch) {
+                origins.remove(mount);
+            }
+        }
+        for (node, mount, report) in self.current(stored) {
+            let is_newer = |claim: &Claim| origins.get(mount).is_none_or(|present| present.epoch < claim.epoch);
+            if let Some(claim) = report.claim().filter(|claim| claim.origin.node == node && is_newer(claim)) {
+                origins.insert(mount.clone(), claim);
+            }
+        }
+        origins
+    }
+
+    /// A reported lease replaces the stored one that its node saw, and is replaced by any lease that was stored later.
+    fn transcoders(&self, stored: &Catalog) -> SharedMap<MountName, Transcoding> {
+        let mut transcoders = stored.transcoders.clone();
+        for (mount, _) in stored.transcoders.iter().filter(|(_, lease)| self.is_gone(lease.node)) {
+            transcoders.remove(mount);
+        }
+        for (node, mount, report) in self.current(stored) {
+            let is_newer =
+                |revision: &Revision| transcoders.get(mount).is_none_or(|present| present.revision <= *revision);
+            if let Some(revision) = report.transcoding.filter(is_newer) {
+                transcoders.insert(mount.clone(), Transcoding { node, revision });
+            }
+        }
+        transcoders
+    }
+}
+
+/// Whether a holder that finds a claim with a higher epoch should try to claim the mount again.
+///
+/// That claim may come from the other side of a partition. `is_fenced` means that its node has asked this one first, so it is an
+/// orderly takeover. The new attempt follows the usual rules: it wins by priority, or if the rival has no working source.
+#[must_use]
+pub fn may_contest(own: &Origin, rival: &Origin, is_fenced: bool, is_sending: bool) -> bool {
+    !is_fenced && is_sending && !own.is_fallback() && rival.node != own.node && rival.priority <= own.priority
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::FALLBACK_PRIORITY;
+
+    use super::*;
+    use crate::example::name;
+
+    fn origin(node: NodeId, epoch: u64) -> Arc<Origin> {
+        Arc::new(Origin { node, epoch: Some(epoch), ..Origin::default() })
+    }
+
+    /// Node 1 has a stored claim with epoch 10, and a transcoding lease of revision 5.
+    fn stored() -> Catalog {
+        Catalog {
+            created: SharedMap::unit(name("/a"), 3),
+            origins: SharedMap::unit(name("/a"), Claim { epoch: 10, origin: origin(1, 10) }),
+            transcoders: SharedMap::unit(name("/a"), Transcoding { node: 1, revision: 5 }),
+            ..Catalog::default()
+        }
+    }
+
+    fn reported(reports: &[(NodeId, ClaimReport)]) -> Reported {
+        let of = |(node, report): &(NodeId, ClaimReport)| (*node, Arc::new([(name("/a"), report.clone())].into()));
+        Reported { reports: reports.iter().map(of).collect(), ..Reported::default() }
+    }
+
+    fn holds(node: NodeId, epoch: u64) -> (NodeId, ClaimReport) {
+        (node, ClaimReport { created: 3, held: Some(origin(node, epoch)), ..ClaimReport::default() })
+    }
+
+    fn holder(reported: &Reported) -> Option<NodeId> {
+        reported.apply(&stored()).origins.get(&name("/a")).map(|claim| claim.origin.node)
+    }
+
+    #[test]
+    fn highest_epoch_is_in_force() {
+        assert_eq!(holder(&reported(&[holds(2, 9)])), Some(1));
+        assert_eq!(holder(&reported(&[holds(2, 12), holds(3, 11)])), Some(2));
+        let deleted_mount = ClaimReport { created: 2, ..holds(2, 12).1 };
+        assert_eq!(holder(&reported(&[(2, deleted_mount)])), Some(1));
+    }
+
+    #[test]
+    fn reports_that_agree_with_the_store_change_nothing() {
+        let stored = stored();
+        assert!(reported(&[holds(1, 10)]).apply(&stored).origins.ptr_eq(&stored.origins));
+    }
+
+    #[test]
+    fn only_its_holder_releases_a_claim() {
+        let released = ClaimReport { created: 3, released: 10, ..ClaimReport::default() };
+        assert_eq!(holder(&reported(&[(1, released.clone())])), None);
+        assert_eq!(holder(&reported(&[(2, released)])), Some(1));
+    }
+
+    #[test]
+    fn stored_claims_expire_only_without_a_majority() {
+        let unreachable = Reported { expired: vec![1, 2], ..reported(&[holds(1, 10), holds(2, 12)]) };
+        assert_eq!(holder(&unreachable), Some(1));
+        let alone = Reported { is_store_stale: true, ..unreachable };
+        assert_eq!(holder(&alone), None);
+        assert!(alone.apply(&stored()).transcoders.is_empty());
+    }
+
+    #[test]
+    fn later_stored_transcoding_lease_replaces_a_reported_one() {
+        let transcoder = |revision| {
+            let report = ClaimReport { created: 3, transcoding: Some(revision), ..ClaimReport::default() };
+            reported(&[(2, report)]).apply(&stored()).transcoders[&name("/a")].node
+        };
+        assert_eq!([4, 5, 6].map(transcoder), [1, 2, 2]);
+    }
+
+    #[test]
+    fn working_source_contests_a_fallback_from_the_other_side() {
+        let live = Origin { node: 1, ..Origin::default() };
+        let fallback = Origin { node: 2, priority: FALLBACK_PRIORITY, ..Origin::default() };
+        assert!(may_contest(&live, &fallback, false, true));
+        assert!(!may_contest(&live, &fallback, true, true) && !may_contest(&live, &fallback, false, false));
+        assert!(!may_contest(&fallback, &live, false, true));
+    }
+}
