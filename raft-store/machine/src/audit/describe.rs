@@ -5,7 +5,7 @@ use autoradio_text::redact;
 use super::{Audit, Change, difference::difference};
 use crate::{
     Alarm, Asked, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission, PermissionKind,
-    TrustCommand,
+    Setting, TrustCommand,
     alarm::is_own_key,
     auth::Auth,
     schema::{self, Kind},
@@ -77,6 +77,8 @@ fn key_change(level: Level, event: &Event) -> Change {
         Ok(Kind::Origin(name)) => ("source lease", name.to_string()),
         Ok(Kind::Member) => ("member", plain()),
         Ok(Kind::Job(_)) => ("job", plain()),
+        // Versions below that level do not know this setting, and all versions must write the same entry (invariant 6).
+        Ok(Kind::Setting(Some(Setting::SourcesNeedMajority))) if level < Level::FOURTH => ("key", plain()),
         Ok(Kind::Setting(Some(setting))) => {
             let text = |kv: &KeyValue| {
                 let value = String::from_utf8_lossy(&kv.value);

@@ -143,3 +143,14 @@ fn secrets_in_urls_leave_the_audit_log_at_the_third_level() {
     run.ok(by("anna", 6, Command::Put(put("autoradio/cluster/acme-directory", "https://ca.test/dir?key=K"))));
     assert_eq!(newest(&run).new, "https://ca.test/dir?…");
 }
+
+#[test]
+fn a_setting_of_the_fourth_level_is_an_unknown_key_below_it() {
+    let mut run = cluster();
+    let mut action_at = |level| {
+        run.raise(level);
+        run.ok(by("anna", 5, Command::Put(put("autoradio/cluster/sources-need-majority", "true"))));
+        newest(&run).action
+    };
+    assert_eq!([Level::THIRD, Level::FOURTH].map(&mut action_at), ["key created", "setting changed"]);
+}
