@@ -164,6 +164,11 @@ impl LogStore {
         receiver.await.map_err(|_| io::Error::other("the log was closed"))?
     }
 
+    /// Makes the commit mark durable, so that a restart applies the log up to it without asking a leader.
+    pub(crate) async fn sync_committed(&self) -> io::Result<()> {
+        self.synced(|_| Ok(())).await
+    }
+
     /// See [`Disk::erase_with_next_sync`].
     pub(crate) async fn erase_removed(&self) -> io::Result<()> {
         self.disk.erase_with_next_sync();
@@ -385,7 +390,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
-    /// Only a hint of where to resume: not synced on its own (openraft #1511 tells why it is kept at all).
+    /// Where a restart resumes (openraft #1511). Only a change of configuration syncs it, by [`LogStore::sync_committed`].
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         match committed {
             Some(id) => self.set_mark(COMMITTED, &id).map_err(writing),

@@ -160,8 +160,7 @@ pub(crate) fn state(
         })?;
         Ok((meta, machine))
     };
-    let told = (log.unsynced(), log.fate());
-    let state = StateMachine::new(kept.map(machine).transpose()?, snapshots.clone(), observer, told, outdated);
+    let state = StateMachine::new(kept.map(machine).transpose()?, snapshots.clone(), observer, log.clone(), outdated);
     log.follow_level_of(state.machine());
     Ok(state)
 }

@@ -3,7 +3,7 @@
 
 use std::{io, sync::Arc};
 
-use autoradio_machine::{Command, Event, LogIndex, Machine, Rules};
+use autoradio_machine::{Command, Event, LogIndex, Machine, Rules, changes_configuration};
 use openraft::{
     AnyError, EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, StorageIOError,
     storage::RaftStateMachine,
@@ -15,6 +15,7 @@ use crate::{
     critical_tasks::CriticalTask,
     erasure::Erasures,
     last_proposal::LastProposal,
+    log::LogStore,
     shared::SharedMachine,
     snapshot::{Kept, Snapshots, State},
     snapshot_data::SnapshotData,
@@ -33,6 +34,7 @@ pub(crate) struct StateMachine {
     membership: Membership,
     snapshots: Snapshots,
     observer: Arc<dyn Observer>,
+    log: LogStore,
     unsynced: UnsyncedAppends,
     fate: LastProposal,
     erasures: Erasures,
@@ -46,7 +48,7 @@ impl StateMachine {
         kept: Option<(SnapshotMeta, Machine)>,
         snapshots: Snapshots,
         observer: Arc<dyn Observer>,
-        (unsynced, fate): (UnsyncedAppends, LastProposal),
+        log: LogStore,
         outdated: Outdated,
     ) -> Self {
         let (meta, machine) = kept.unwrap_or_default();
@@ -64,8 +66,9 @@ impl StateMachine {
             membership: meta.last_membership,
             snapshots,
             observer,
-            unsynced,
-            fate,
+            unsynced: log.unsynced(),
+            fate: log.fate(),
+            log,
             erasures,
             outdated,
             vital: None,
@@ -110,9 +113,9 @@ impl StateMachine {
 
     /// Applies entries up to the first that this program cannot follow, and none from there on: it keeps what it has until it
     /// is replaced. To openraft they are applied all the same, since it takes an error for the end of all.
-    fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
+    async fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
         let (mut replies, mut events, mut index) = (Vec::with_capacity(entries.len()), Vec::new(), 0);
-        let all = entries.len();
+        let (all, level) = (entries.len(), self.machine.level());
         if let Err(reason) = self.outdated.check(&self.machine) {
             self.outdated.set(reason);
         }
@@ -146,6 +149,10 @@ impl StateMachine {
             index = entry.log_id.index;
             self.applied = Some(entry.log_id);
             replies.push(Reply(outcomes));
+        }
+        // A node that restarts without a majority must still have every change of configuration that it has shown (invariant 5).
+        if self.machine.level() != level || events.iter().any(changes_configuration) {
+            self.log.sync_committed().await?;
         }
         if !replies.is_empty() {
             self.shared.publish(self.machine.clone());
@@ -195,7 +202,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let settled = self.unsynced.settled(last.log_id.index).await;
             settled.map_err(|error| StorageIOError::write_logs(AnyError::new(&error)))?;
         }
-        Ok(self.apply_all(entries).map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))?)
+        Ok(self.apply_all(entries).await.map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))?)
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {

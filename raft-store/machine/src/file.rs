@@ -20,8 +20,8 @@ use crate::{
     TxnRequest, Value, mvcc::Pair, values,
 };
 
-const NAMES: &str = "autoradio-files/names/";
-const RENDITIONS: &str = "autoradio-files/renditions/";
+pub(crate) const NAMES: &str = "autoradio-files/names/";
+pub(crate) const RENDITIONS: &str = "autoradio-files/renditions/";
 pub(crate) const PIECES: &str = "autoradio-files/pieces/";
 
 /// The largest piece of a file: one entry of the log, which holds up no claim for long, also on a slow link.

@@ -86,6 +86,7 @@ pub use relay::Relay;
 pub use reserved::is_built_in_path;
 pub use response::{Applied, Response};
 pub use rules::Rules;
+pub use schema::changes_configuration;
 pub use setting::{SETTINGS_PREFIX, Setting, Settings, time_ms};
 pub use snapshot::SnapshotError;
 pub use span::Span;

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use crate::{
-    LeaseId, MountName, Origin, Refusal, SETTINGS_PREFIX, Setting,
+    Event, LeaseId, MountName, Origin, Refusal, SETTINGS_PREFIX, Setting,
+    file::{NAMES, RENDITIONS},
     job::TRANSCODERS_PREFIX,
     member::MEMBERS_PREFIX,
     mount::MOUNTS_PREFIX,
@@ -50,6 +51,15 @@ pub(crate) fn kind(key: &[u8]) -> Result<Kind, Refusal> {
     } else {
         Err(invalid(key, "autoradio/ is the cluster's own; other data belongs under another prefix"))
     }
+}
+
+/// Whether an event changes the cluster's configuration or its files. Claims and other leased keys do not count, nor do the
+/// pieces of an upload, which ends by writing a name.
+#[must_use]
+pub fn changes_configuration(event: &Event) -> bool {
+    [ROOT, NAMES, RENDITIONS].iter().any(|prefix| event.kv.key.starts_with(prefix.as_bytes()))
+        && event.kv.lease == 0
+        && event.prev_kv.iter().all(|kv| kv.lease == 0)
 }
 
 /// Checks a put.

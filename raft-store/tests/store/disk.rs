@@ -21,6 +21,22 @@ async fn a_restarted_node_has_all_it_had_large_values_too() {
     }
 }
 
+/// A copy of a running node's folder is what `kill -9` leaves.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_killed_node_has_its_last_configuration_without_a_leader() {
+    const KEY: &str = "autoradio/cluster/hold";
+    let cluster = Cluster::of(2).await;
+    cluster.put(KEY, "7s").await;
+    for id in [1, 2] {
+        cluster.wait_value(id, KEY, "7s").await;
+        let mut alone = Cluster::empty(5_000);
+        let copied = std::process::Command::new("cp").arg("-a").arg(cluster.folder(id)).arg(alone.folder(id)).status();
+        assert!(copied.unwrap().success());
+        alone.start(id).await.unwrap();
+        assert_eq!(alone.get(id, KEY).as_deref(), Some("7s"), "node {id}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_writers_share_commits() {
     let cluster = Cluster::of(1).await;
