@@ -27,7 +27,9 @@ Settings:
   acme-directory    the CA that they are ordered from
   hsts              how long browsers are to insist on HTTPS; 0: not at all
   lb-policy         how listeners are spread over the nodes
-  autopilot         whether dead voters are replaced, and their number is kept odd";
+  autopilot         whether dead voters are replaced, and their number is kept odd
+  sources-need-majority
+                    whether a node without a majority rejects new sources";
 
 /// Administers an autoradio cluster, by any of its nodes.
 #[derive(Debug, Parser)]

@@ -314,7 +314,7 @@ async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Res
 
 /// A sentence about those of these words that are options which a daemon has for itself: it was started without them.
 fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
-    const TAKEN: [&str; 8] = [
+    const TAKEN: [&str; 9] = [
         "--domain",
         "--acme-email",
         "--acme-directory",
@@ -323,6 +323,7 @@ fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
         "--lb-policy",
         "--hold",
         "--autopilot",
+        "--sources-need-majority",
     ];
     // Of this command alone: whom it asks, and how it speaks.
     const OWN: [&str; 4] = ["--token-file", "--admin-socket", "--log-level", "--log-format"];

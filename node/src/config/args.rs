@@ -232,6 +232,10 @@ pub struct KeepingOptions {
     /// the cluster, as --domain.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     pub autopilot: Option<String>,
+    /// Whether a node without a majority rejects new sources, because it cannot know of revoked passwords [default: false].
+    /// Kept by the cluster, as --domain.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    pub sources_need_majority: Option<String>,
     /// How many snapshots of former nights are kept in the data folder; 0 for none.
     #[arg(long, value_name = "NUMBER", default_value_t = super::retention::NIGHTLY_DEFAULT)]
     pub nightly_snapshots: u32,

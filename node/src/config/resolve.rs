@@ -222,6 +222,7 @@ fn given(options: &Options) -> Result<Settings, ConfigError> {
         (Setting::LbPolicy, options.lb_policy.clone()),
         (Setting::Hold, options.hold.clone()),
         (Setting::Autopilot, options.keeping.autopilot.clone()),
+        (Setting::SourcesNeedMajority, options.keeping.sources_need_majority.clone()),
     ];
     let said =
         all.into_iter().filter_map(|(setting, text)| Some((setting, text?))).filter(|(_, text)| !text.is_empty());

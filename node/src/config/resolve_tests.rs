@@ -146,6 +146,8 @@ fn options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them() {
     let all = given(&["--domain=Radio.Example.", "--nameservers=host1,HOST2", "--hold=60", "--autopilot"]);
     let texts: Vec<_> = all.iter().map(|(setting, text)| format!("{setting}={text}")).collect();
     assert_eq!(texts, ["domain=radio.example", "nameservers=host1,host2", "hold=1m", "autopilot=true"]);
+    assert_eq!(given(&["--sources-need-majority"]).values().collect::<Vec<_>>(), ["true"]);
+    assert!(config(&["--sources-need-majority=perhaps"]).is_err());
     let by_environment = config_with(&[], &[("DOMAIN", "--domain=radio.example")]).unwrap().given;
     assert_eq!(by_environment, given(&["--domain=radio.example"]));
 }
