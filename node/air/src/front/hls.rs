@@ -59,7 +59,8 @@ pub(super) async fn serve(
     let found = async {
         let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
         let asker = admit(front, &request, (&mount, &settings), household).await?;
-        let file = file(ctx, (&mount, &settings), resource, asker).await?;
+        let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
+        let file = file(ctx, (&mount, &settings), resource, checksum, asker).await?;
         // Only now: who was refused because the log is behind is still new when he asks again.
         if asker == Asker::New {
             ctx.hls.admit(&mount, household);
@@ -110,10 +111,12 @@ async fn admit(
     Ok(Asker::New)
 }
 
+/// `checksum` is the parameter `v` of a segment's URL. Playlists of earlier versions have none.
 async fn file(
     ctx: &Context,
     (mount, settings): (&MountName, &Mount),
     resource: Resource,
+    checksum: Result<Option<u32>, Refuse>,
     asker: Asker,
 ) -> Result<File, Refuse> {
     let window = |mount| {
@@ -140,12 +143,19 @@ async fn file(
         }
         Resource::Segment(number) => {
             let is_near = |newest: u64| (newest.saturating_sub(1)..=newest + SEGMENTS_MIN as u64).contains(&number);
-            let segment = held(ctx, &window(mount), until, |it| it.mark.number == number, is_near).await?;
+            let (window, checksum) = (window(mount), checksum?);
+            let find = || window.segment(&ctx.view.now(), number, checksum);
+            let segment = match held(ctx, &window, until, find, is_near).await {
+                // The segment has come, with other bytes.
+                Err(_) if window.segment(&ctx.view.now(), number, None).is_some() => return Err(no_such_segment()),
+                segment => segment?,
+            };
             Ok((segment.content_type(), segment.data))
         }
         Resource::Init(name) => {
             let has_it = |segment: &Segment| segment.init.as_ref().is_some_and(|(its, _)| *its == name);
-            let segment = held(ctx, &window(mount), until, has_it, |_| true).await?;
+            let window = window(mount);
+            let segment = held(ctx, &window, until, || window.find(&ctx.view.now(), has_it), |_| true).await?;
             Ok((segment.content_type(), segment.init.unwrap_or_default().1))
         }
     }
@@ -163,7 +173,9 @@ async fn listed(
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
         let is_past = listed.is_behind && asker == Asker::New;
-        if listed.segments.len() >= SEGMENTS_MIN && !is_past {
+        // After a partition the playlist starts again with one segment, and a player that is listening needs it at once.
+        let enough = if asker == Asker::New { SEGMENTS_MIN } else { 1 };
+        if listed.segments.len() >= enough && !is_past {
             return Ok(listed);
         }
         if live.live()
@@ -191,25 +203,26 @@ async fn held(
     ctx: &Context,
     window: &Window,
     until: Instant,
-    is_wanted: impl Fn(&Segment) -> bool,
+    find: impl Fn() -> Option<Segment>,
     is_near: impl Fn(u64) -> bool,
 ) -> Result<Segment, Refuse> {
     let mut may_come = true;
     while Instant::now() < until {
-        if let Some(segment) = window.find(&ctx.view.now(), &is_wanted) {
+        if let Some(segment) = find() {
             return Ok(segment);
         }
         if !may_come {
-            return Err(Refuse::Other(
-                404,
-                "there is no such segment, or no more; the playlist names those that there are".into(),
-            ));
+            return Err(no_such_segment());
         }
         let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
         may_come = window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
         sleep(LOOK_EVERY).await;
     }
     Err(not_yet())
+}
+
+fn no_such_segment() -> Refuse {
+    Refuse::Other(404, "there is no such segment, or no more; the playlist names those that there are".into())
 }
 
 fn not_yet() -> Refuse {

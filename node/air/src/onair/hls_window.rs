@@ -1,14 +1,14 @@
 //! A mount's last segments on this node, each made once, and the playlist of them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use autoradio_machine::MountName;
 use autoradio_media::{
-    MountLog, Position,
+    FLICKS_PER_S, MountLog, Position,
     hls::{SEGMENT_S, Segment, playlist},
 };
 use autoradio_policy::{
@@ -27,6 +27,9 @@ const LISTED_MAX: usize = 4;
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
 /// A node that does not have a segment so long after this one is not waited for: players hold two more.
 const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
+/// After a partition, the other side's numbers may be this far behind the playlist, which then waits for them. If they are
+/// further behind, the playlist starts again, because players would run dry meanwhile.
+const NUMBERS_BEHIND_MAX: u64 = 2;
 /// However many ask, the log is looked at no more often.
 const FRESH_FOR: Duration = Duration::from_millis(100);
 
@@ -60,6 +63,8 @@ pub(crate) struct Window {
 struct Made {
     /// By number, with when each was made.
     segments: BTreeMap<u64, (Instant, Segment)>,
+    /// Segments whose numbers the log has used again. A playlist may have named them, with their checksums.
+    replaced: VecDeque<Segment>,
     listed: Arc<Listed>,
     looked_at: Option<Instant>,
 }
@@ -83,6 +88,11 @@ impl Window {
         self.fresh(view, |made| made.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
     }
 
+    /// The segment with this number, and with this checksum if one is given.
+    pub(crate) fn segment(&self, view: &ClusterView, number: u64, checksum: Option<u32>) -> Option<Segment> {
+        self.fresh(view, |made| made.segment(number, checksum).cloned())
+    }
+
     fn fresh<R>(&self, view: &ClusterView, read: impl FnOnce(&Made) -> R) -> R {
         let (mut made, now) = (self.made.lock().expect("nothing panics while it holds the segments"), Instant::now());
         if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
@@ -98,56 +108,93 @@ impl Window {
 }
 
 impl Made {
+    fn segment(&self, number: u64, checksum: Option<u32>) -> Option<&Segment> {
+        let current = self.segments.get(&number).map(|(_, segment)| segment);
+        let Some(checksum) = checksum else { return current };
+        let mut all = current.into_iter().chain(&self.listed.segments).chain(&self.replaced);
+        all.find(|segment| segment.mark.number == number && segment.checksum == checksum)
+    }
+
     /// Makes the segments that have become whole.
     fn follow(&mut self, log: &MountLog, now: Instant) {
-        // A dead origin's last one is cut anew where the next origin did not have its end.
-        let is_recut = |number: u64, end: Position| log.mark(number + 1).is_some_and(|next| next.frame != end);
+        let open = log.marks().next_back().map_or(u64::MAX, |mark| mark.number);
+        // A number is used again if the next origin lacked a dead origin's last frames, or was on the other side of a partition.
+        let is_replaced = |number: u64, segment: &Segment| {
+            number >= open
+                || log.mark(number).is_some_and(|mark| *mark != segment.mark)
+                || log.mark(number + 1).is_some_and(|next| next.frame != segment.end)
+        };
         // Where the numbers jump, the mount was off the air: nobody starts before that.
         let mut steps = log.marks().rev().zip(log.marks().rev().skip(1));
         let first = steps.find(|(mark, before)| mark.number != before.number + 1).map_or(0, |(mark, _)| mark.number);
-        self.segments.retain(|number, (_, it)| *number >= first && !is_recut(*number, it.end));
+        self.segments.retain(|number, (_, segment)| {
+            let is_current = *number >= first && !is_replaced(*number, segment);
+            if !is_current {
+                self.replaced.push_front(segment.clone());
+            }
+            is_current
+        });
+        self.replaced.truncate(LISTED_MAX);
         for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| mark.number >= first) {
             if !self.segments.contains_key(&mark.number) {
-                self.segments.extend(Segment::of(log, mark.number).map(|segment| (mark.number, (now, segment))));
+                let segment = Segment::of(log, mark.number).filter(|segment| fits_timeline(log, segment));
+                self.segments.extend(segment.map(|segment| (mark.number, (now, segment))));
             }
         }
         while self.segments.len() > KEPT_MAX {
             self.segments.pop_first();
         }
+        let may_go_on = first..=open.saturating_add(NUMBERS_BEHIND_MAX);
+        if self.listed.segments.last().is_some_and(|last| !may_go_on.contains(&last.mark.number)) {
+            self.listed = Arc::default();
+        }
     }
 
+    /// Updates the playlist. It only moves forward, and never gives a listed number another URL (RFC 8216 §6.2.1).
     fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
+        let before = &self.listed.segments;
         // What was listed stays so, whatever is heard of the others since.
-        let was_listed = |segment: &Segment| self.listed.segments.last().is_some_and(|last| last.end == segment.end);
-        let newest_first = self.segments.values().rev();
-        let mut ready =
-            newest_first.skip_while(|(at, it)| !was_listed(it) && !may_list(it.end, now >= *at + OVERDUE_AFTER));
-        let mut listed: Vec<Segment> = ready.next().map(|(_, newest)| newest.clone()).into_iter().collect();
-        for (_, segment) in ready.take(LISTED_MAX - 1) {
-            // No player goes on from one codec to another.
-            let leads_to =
-                |next: &Segment| segment.mark.number + 1 == next.mark.number && segment.track.codec == next.track.codec;
-            if !listed.last().is_some_and(leads_to) {
+        let ready = self.segments.values().rev().skip_while(|(at, it)| {
+            before.last().is_none_or(|last| last.end != it.end) && !may_list(it.end, now >= *at + OVERDUE_AFTER)
+        });
+        let contradicts = |segment: &Segment| {
+            before.first().is_some_and(|first| segment.mark.number < first.mark.number)
+                || before.iter().any(|old| old.mark.number == segment.mark.number && old.checksum != segment.checksum)
+        };
+        let mut listed: Vec<Segment> = Vec::new();
+        for (_, segment) in ready.take(LISTED_MAX) {
+            if contradicts(segment) || listed.last().is_some_and(|next| !leads_to(segment, next)) {
                 break;
             }
             listed.push(segment.clone());
         }
         listed.reverse();
-        let bounds = |segments: &[Segment]| segments.iter().map(|it| (it.mark.number, it.end)).collect::<Vec<_>>();
-        if bounds(&listed) != bounds(&self.listed.segments) || is_behind != self.listed.is_behind {
+        let last = |segments: &[Segment]| segments.last().map(|segment| segment.mark.number);
+        if last(&listed) > last(before) {
             self.listed = Arc::new(Listed { segments: listed, is_behind, playlist: OnceLock::new() });
+        } else if is_behind != self.listed.is_behind {
+            self.listed = Arc::new(Listed { segments: before.clone(), is_behind, playlist: OnceLock::new() });
         }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use autoradio_media::LogLimits;
-
-    use super::*;
-
-    #[test]
-    fn a_log_has_what_is_listed_what_waits_to_be_and_what_is_open() {
-        assert!((LISTED_MAX as u64 + 2) * SEGMENT_S * 1_000_000 <= LogLimits::default().duration_us_max);
-    }
+/// Whether one playlist can have both. No player goes on from one codec to another, and a playlist can only count discontinuities up.
+fn leads_to(segment: &Segment, next: &Segment) -> bool {
+    segment.mark.number + 1 == next.mark.number
+        && segment.end == next.mark.frame
+        && segment.track.codec == next.track.codec
+        && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
 }
+
+/// A segment that ends at a mark from the other side of a partition may be up to twice as long as a playlist allows.
+fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
+    let end_flicks = segment.mark.start_flicks.saturating_add(segment.duration_flicks);
+    let next = log.mark(segment.mark.number + 1);
+    next.is_some_and(|next| {
+        next.start_flicks.saturating_add(FLICKS_PER_S / 2) > end_flicks
+            || segment.duration_flicks < SEGMENT_S * FLICKS_PER_S + FLICKS_PER_S / 2
+    })
+}
+
+#[cfg(test)]
+mod tests;

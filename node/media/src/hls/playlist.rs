@@ -30,10 +30,11 @@ pub fn media(folder: &str, segments: &[Segment]) -> String {
         let (us, extension) =
             (rescale(segment.duration_flicks, 1_000_000), extension(segment.track.codec).unwrap_or_default());
         out += &format!(
-            "#EXTINF:{}.{:06},\n{folder}/{}.{extension}\n",
+            "#EXTINF:{}.{:06},\n{folder}/{}.{extension}?v={}\n",
             us / 1_000_000,
             us % 1_000_000,
-            segment.mark.number
+            segment.mark.number,
+            segment.checksum
         );
         before = discontinuity;
     }

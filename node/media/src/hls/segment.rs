@@ -34,6 +34,8 @@ pub struct Segment {
     pub track: Arc<Track>,
     /// Its bytes.
     pub data: Bytes,
+    /// The checksum of its bytes. Its URL contains it, because both sides of a partition may use the same number.
+    pub checksum: u32,
     /// The initialization section of fragmented MP4, and the checksum that names it.
     pub init: Option<(u32, Bytes)>,
 }
@@ -55,8 +57,9 @@ impl Segment {
             let data = [event, mp4::fragment(&track, number, mark.start_flicks, &packets)].concat();
             (data, Some((CRC.checksum(&init), init.into())))
         };
+        let checksum = CRC.checksum(&data);
         let (duration_flicks, data) = (track.duration_flicks(&packets), data.into_boxed_slice().into());
-        Some(Self { mark: mark.clone(), end: next.frame, duration_flicks, track, data, init })
+        Some(Self { mark: mark.clone(), end: next.frame, duration_flicks, track, data, checksum, init })
     }
 
     /// Its MIME type.

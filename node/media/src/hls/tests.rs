@@ -160,19 +160,21 @@ fn another_format_is_a_discontinuity() {
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     send(&mut log, 2, "audio/mpeg", "", mp3(0..180, false));
-    insta::assert_snapshot!(playlist::media("a.hls", &segments(&log)), @r"
+    let segments = segments(&log);
+    let hide = |text: String, segment: &Segment| text.replace(&format!("?v={}\n", segment.checksum), "?v=CHECKSUM\n");
+    insta::assert_snapshot!(segments.iter().fold(playlist::media("a.hls", &segments), hide), @r"
     #EXTM3U
     #EXT-X-VERSION:3
     #EXT-X-TARGETDURATION:6
     #EXT-X-MEDIA-SEQUENCE:100
     #EXT-X-DISCONTINUITY-SEQUENCE:0
     #EXTINF:6.000000,
-    a.hls/100.mp3
+    a.hls/100.mp3?v=CHECKSUM
     #EXTINF:1.200000,
-    a.hls/101.mp3
+    a.hls/101.mp3?v=CHECKSUM
     #EXT-X-DISCONTINUITY
     #EXTINF:6.012000,
-    a.hls/102.mp3
+    a.hls/102.mp3?v=CHECKSUM
     ");
 }
 

@@ -17,7 +17,7 @@ async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
 async fn first_listed(context: &Context, mount: &str, agent: &str) -> u64 {
     let (head, playlist) = get(context, &format!("{mount}.m3u8"), agent).await;
     assert!(head.contains(" 200 ") && head.contains("Connection: close\r\n"), "{head}{playlist}");
-    let first = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")?.strip_suffix(".mp3")?.parse().ok());
+    let first = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")?.split_once(".mp3?v=")?.0.parse().ok());
     first.expect(&playlist)
 }
 
@@ -96,6 +96,23 @@ async fn a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kic
         assert!(fetch(node, 2, "one").await.contains(" 403 "));
     }
     page_says(cluster.context(2), &mounted, "/admin/stats", "<listeners>2</listeners>").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_segment_url_with_another_checksum_is_not_found() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let mounted = create(context, "/live", MountSettings::default()).await;
+    let mut sender = source(context, &mounted, "/live", "").await;
+    sender.write_all(&frames(0..470)).await.unwrap();
+    let (_, playlist) = get(context, "/live.m3u8", "a").await;
+    let (path, checksum) = playlist.lines().find_map(|line| line.split_once("?v=")).expect(&playlist);
+    let (head, body) = get(context, &format!("/{path}?v={checksum}"), "a").await;
+    assert!(head.contains(" 200 ") && body == get(context, &format!("/{path}"), "a").await.1, "{head}");
+    for other in [(!checksum.parse::<u32>().unwrap()).to_string(), "x".into(), String::new()] {
+        assert!(get(context, &format!("/{path}?v={other}"), "a").await.0.contains(" 404 "), "{other}");
+    }
     cluster.shutdown().await;
 }
 
