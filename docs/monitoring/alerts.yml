@@ -19,7 +19,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "There is no majority, and sources cannot connect. Start the missing nodes."
+          summary: "There is no majority, so configuration changes are rejected. Start the missing nodes."
       - alert: AutoradioDegraded
         expr: max by (job) (autoradio_problems) > 0
         for: 10m

@@ -2,7 +2,8 @@
 
 use autoradio_proto::admin as wire;
 
-use super::{Mount, Node, Relay, Settings, Status, Transcode, playlist_urls};
+use super::{Mount, Node, Playing, Relay, Settings, Status, Transcode, playlist_urls};
+use crate::render::playing_of;
 
 fn given(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
@@ -20,6 +21,7 @@ impl From<wire::StatusReply> for Status {
             voters: it.voters,
             can_lose: it.can_lose,
             problems: it.problems,
+            without_majority: given(it.without_majority),
             cluster_id: it.cluster_id,
             domain: given(it.domain),
             answered_by: it.answered_by,
@@ -60,6 +62,7 @@ impl From<wire::MountInfo> for Mount {
     fn from(it: wire::MountInfo) -> Self {
         Self {
             playlist_urls: playlist_urls(&it),
+            playing: Playing::from(&it),
             name: it.name,
             username: it.username,
             origin: given(it.origin),
@@ -78,6 +81,22 @@ impl From<wire::MountInfo> for Mount {
             followers: it.followers,
             listen_urls: it.listen_urls,
             source_url: given(it.source_url),
+        }
+    }
+}
+
+impl From<&wire::MountInfo> for Playing {
+    fn from(mount: &wire::MountInfo) -> Self {
+        let it = playing_of(mount);
+        Self {
+            kind: it.kind,
+            name: given(it.name),
+            since_ms: it.since_ms,
+            for_s: it.for_s,
+            reason: given(it.reason),
+            detail: given(it.detail),
+            impaired: it.impaired,
+            waiting_sources: it.waiting_sources,
         }
     }
 }

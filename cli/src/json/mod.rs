@@ -25,6 +25,8 @@ pub(crate) struct Status {
     pub(crate) can_lose: u32,
     /// What is wrong and what to do, the gravest first.
     pub(crate) problems: Vec<String>,
+    /// What works, and what does not, while there is no majority.
+    pub(crate) without_majority: Option<String>,
     /// Hexadecimal.
     pub(crate) cluster_id: String,
     /// The cluster's domain.
@@ -113,6 +115,8 @@ pub(crate) struct Mount {
     dj: Option<String>,
     /// What is heard in place of a source.
     fallback: Option<String>,
+    /// What listeners hear, since when, and why.
+    playing: Playing,
     /// As set; what is `null` is at its default.
     settings: Settings,
     /// Names of the nodes that hold a copy.
@@ -123,6 +127,25 @@ pub(crate) struct Mount {
     playlist_urls: Vec<String>,
     /// Where the encoder sends to.
     source_url: Option<String>,
+}
+
+/// What a mount's listeners hear.
+#[derive(Debug, Serialize)]
+pub(crate) struct Playing {
+    /// `source`, `dj`, `relay`, `fallback`, `transcoder` or `nothing`.
+    kind: String,
+    /// The DJ, the fallback, or the mount that is transcoded.
+    name: Option<String>,
+    /// Milliseconds since 1970.
+    since_ms: Option<u64>,
+    for_s: Option<u64>,
+    reason: Option<String>,
+    /// The error behind the reason.
+    detail: Option<String>,
+    /// Whether a fallback plays, the relay fails, or the mount is claimed and has no audio.
+    impaired: bool,
+    /// Names of the nodes at which a source waits for the mount.
+    waiting_sources: Vec<String>,
 }
 
 /// A mount's settings.

@@ -1,13 +1,16 @@
 //! `check`: a monitoring plugin (<https://www.monitoring-plugins.org/doc/guidelines.html>).
 
-use autoradio_proto::admin::{StatusReply, StatusRequest};
+use std::collections::BTreeMap;
+
+use autoradio_proto::admin::{MountInfo, StatusReply, StatusRequest};
 use serde_json::json;
 
 use crate::{
     command::{Admin, Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
-    render::is_on_air,
+    json::Playing,
+    render::{impaired_mounts, is_on_air, playing_of, playing_sentence},
     sanitize,
 };
 
@@ -44,15 +47,22 @@ pub(crate) fn unknown(why: &str) -> Outcome {
 impl Session {
     pub(super) async fn check(&self, mounts: &[String]) -> Result<Outcome, CliError> {
         let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
-        let (state, text, figures) = match self.ask("check", Effect::Reads, ask).await {
-            Ok(reply) => judge(&reply, mounts),
+        let reply = self.ask("check", Effect::Reads, ask).await;
+        let shown = reply.iter().flat_map(|reply| &reply.mounts);
+        let shown = shown.filter(|mount| mounts.contains(&mount.name) || playing_of(mount).impaired);
+        let playing: BTreeMap<_, _> = shown.map(|mount| (&mount.name, Playing::from(mount))).collect();
+        let (state, text, figures) = match &reply {
+            Ok(reply) => judge(reply, mounts),
             Err(error) if error.exit() == Exit::NotAllowed || matches!(error, CliError::TlsFile { .. }) => {
                 (State::Unknown, error.to_string(), String::new())
             }
             Err(error) => (State::Critical, error.to_string(), String::new()),
         };
         let (word, exit) = state.told();
-        Ok(Outcome { exit, ..self.done(|| state.line(&text, &figures), || json!({"state": word, "text": text})) })
+        Ok(Outcome {
+            exit,
+            ..self.done(|| state.line(&text, &figures), || json!({"state": word, "text": text, "playing": playing}))
+        })
     }
 }
 
@@ -74,16 +84,20 @@ fn judge(reply: &StatusReply, mounts: &[String]) -> (State, String, String) {
     let listeners: u64 = up.iter().map(|node| u64::from(node.listeners)).sum();
     let (up, nodes) = (up.len(), reply.nodes.len());
     let (on_air, all) = (reply.mounts.iter().filter(|mount| is_on_air(mount)).count(), reply.mounts.len());
+    let (named, others): (Vec<&MountInfo>, Vec<_>) =
+        reply.mounts.iter().partition(|mount| mounts.contains(&mount.name));
+    reasons.extend(named.into_iter().map(playing_sentence).chain(impaired_mounts(others.into_iter())));
+    let impaired = reply.mounts.iter().filter(|mount| playing_of(mount).impaired).count();
     reasons.extend(reply.problems.iter().cloned());
     reasons.push(format!("{up} of {nodes} nodes up, {on_air} of {all} mounts on air"));
-    let figures = format!(" | nodes={up};;;0;{nodes} on_air={on_air};;;0;{all} listeners={listeners};;;0");
+    let figures = format!(
+        " | nodes={up};;;0;{nodes} on_air={on_air};;;0;{all} listeners={listeners};;;0 impaired={impaired};;;0;{all}"
+    );
     (states.into_iter().fold(of_cluster, State::max), reasons.join(" "), figures)
 }
 
 #[cfg(test)]
 mod tests {
-    use autoradio_proto::admin::MountInfo;
-
     use super::*;
 
     #[test]
@@ -98,5 +112,14 @@ mod tests {
         assert_eq!([code("healthy", "n", "silence"), code("degraded", "", "")], [1, 2]);
         let failed = unknown("a|b\nc");
         assert_eq!((failed.text.as_str(), failed.exit as u8), ("AUTORADIO UNKNOWN - a/b\n", 3));
+    }
+
+    #[test]
+    fn impaired_mounts_are_shown_but_count_only_if_named() {
+        let reply = crate::render::example::impaired();
+        let (state, text, figures) = judge(&reply, &[]);
+        assert!(state == State::Ok && figures.ends_with("impaired=2;;;0;2"), "{figures}");
+        assert!(text.contains("the source stalled") && text.contains("the server answers 404"), "{text}");
+        assert_eq!(judge(&reply, &["/live.ogg".into()]).0, State::Warning);
     }
 }

@@ -1,6 +1,6 @@
 //! Replies for tests.
 
-use autoradio_proto::admin::{MountInfo, MountSettings, NodeInfo, StatusReply};
+use autoradio_proto::admin::{MountInfo, MountSettings, NodeInfo, Playing, StatusReply};
 
 fn node(n: u64, role: &str) -> NodeInfo {
     NodeInfo {
@@ -18,6 +18,11 @@ fn node(n: u64, role: &str) -> NodeInfo {
         heard_ms: Some(120),
         ..NodeInfo::default()
     }
+}
+
+fn playing(kind: &str, for_s: u64, reason: &str) -> Playing {
+    let (since_ms, for_s) = (Some(1_800_000_000_000 - for_s * 1_000), Some(for_s));
+    Playing { kind: kind.into(), since_ms, for_s, reason: reason.into(), ..Playing::default() }
 }
 
 /// A mount that nobody sends to.
@@ -57,6 +62,7 @@ pub(crate) fn on_air() -> MountInfo {
         user_agent: "butt 1.40".into(),
         settings: Some(settings),
         followers: vec!["host1".into(), "host3".into()],
+        playing: Some(playing("source", 7_500, "the source is connected")),
         ..mount("/live.ogg")
     }
 }
@@ -82,7 +88,18 @@ pub(crate) fn healthy() -> StatusReply {
         answered_by: "host1".into(),
         revision: 412,
         problems: Vec::new(),
+        without_majority: "Streams, sources and fallbacks go on; configuration changes need a majority.".into(),
     }
+}
+
+/// A healthy cluster with a fallback on air and a failing relay.
+pub(crate) fn impaired() -> StatusReply {
+    let (name, waiting_sources) = ("silence".to_owned(), vec!["host3".into()]);
+    let stalled = Playing { name, waiting_sources, impaired: true, ..playing("fallback", 185, "the source stalled") };
+    let detail = "http://up.example/a: the server answers 404".into();
+    let failed = Playing { detail, impaired: true, ..playing("nothing", 40, "all relay URLs failed") };
+    let fallback = MountInfo { fallback: "silence".into(), playing: Some(stalled), ..on_air() };
+    StatusReply { mounts: vec![fallback, MountInfo { playing: Some(failed), ..mount("/relay.mp3") }], ..healthy() }
 }
 
 /// A silent node, a crashed Icecast.
@@ -114,8 +131,8 @@ pub(crate) fn no_majority() -> StatusReply {
     }
     reply.nodes[0].role = "voter".into();
     reply.problems = vec![
-        "No majority: 1 of 3 voters in reach, 2 needed. Streams go on, changes are refused. Start the missing nodes or \
-         mend the network between them."
+        "No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes \
+         need a majority. Start the missing nodes or fix the network between them."
             .into(),
     ];
     reply

@@ -7,25 +7,39 @@ use autoradio_text::shell;
 
 use super::{
     Look,
+    playing::{self, playing_of, playing_sentence},
     table::{Column, pairs, table},
     units::{count, kbit},
 };
 use crate::{duration, json::playlist_urls, sanitize};
 
-/// All mounts, a line each.
+/// All mounts, and a sentence for each that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
+    let is_notable = |mount: &&MountInfo| {
+        let playing = playing_of(mount);
+        playing.impaired || !playing.waiting_sources.is_empty()
+    };
+    overview(mounts, look) + &playing::warnings(mounts.iter().filter(is_notable).map(playing_sentence), look)
+}
+
+/// All mounts, a line each.
+pub(super) fn overview(mounts: &[MountInfo], look: Look) -> String {
     if mounts.is_empty() {
         return "No mounts yet. Make one: radioctl create-mount /live.mp3\n".into();
     }
     let columns = [
         ("MOUNT", Column::Cut),
         ("ORIGIN", Column::Text),
-        ("CODEC", Column::Text),
+        ("PLAYING", Column::Text),
+        ("CODEC", Column::Cut),
         ("LISTENERS", Column::Number),
         ("NOW", Column::Cut),
     ];
     let row = |mount: &MountInfo| {
-        vec![mount.name.clone(), origin(mount), codec(mount), count(mount.listeners), mount.title.clone()]
+        let playing = playing_of(mount);
+        let has_no_title = playing.kind == "nothing" && !playing.reason.is_empty();
+        let now = if has_no_title { format!("({})", playing.reason) } else { mount.title.clone() };
+        vec![mount.name.clone(), origin(mount), playing::brief(&playing), codec(mount), count(mount.listeners), now]
     };
     table(look, &columns, mounts.iter().map(row).collect())
 }
@@ -33,7 +47,11 @@ pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
 /// One mount, as it is and as it is set.
 pub(crate) fn show(mount: &MountInfo) -> String {
     let mut out = format!("{}\n", sanitize::line(&mount.name));
-    let mut rows = vec![("on air", on_air(mount))];
+    let playing = playing_of(mount);
+    let mut rows = vec![("on air", on_air(mount)), ("playing", playing::full(&playing))];
+    if !playing.waiting_sources.is_empty() {
+        rows.push(("waiting", format!("a source at {}", playing.waiting_sources.join(", "))));
+    }
     rows.extend(said("now", &mount.title));
     if !mount.origin.is_empty() {
         rows.extend([("codec", codec(mount)), ("type", mount.content_type.clone())]);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_proto::admin::{NodeInfo, StatusReply};
 
 use super::{
-    Colour, Look, mount,
+    Colour, Look, mount, playing,
     table::{Column, table},
     units::{count, mbit, plural},
 };
@@ -14,6 +14,7 @@ use crate::{duration, sanitize};
 /// The whole screen.
 pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
     let mut out = headline(reply, look);
+    out += &playing::warnings(playing::impaired_mounts(reply.mounts.iter()), look);
     // Without a majority, the first problem says it, and with figures.
     if reply.quorum || reply.problems.is_empty() {
         out += &format!("{}\n", look.wrap(&survival(reply), 0));
@@ -23,7 +24,7 @@ pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
         out += &format!("{sign} {}\n", look.wrap(&sanitize::line(problem), 2));
     }
     out += &format!("\n{}", nodes(&reply.nodes, look));
-    out += &format!("\n{}", mount::list(&reply.mounts, look));
+    out += &format!("\n{}", mount::overview(&reply.mounts, look));
     out
 }
 
@@ -42,7 +43,11 @@ fn headline(reply: &StatusReply, look: Look) -> String {
     let health = look.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
     let listeners = if listeners == 1 { "1 listener".into() } else { format!("{} listeners", count(listeners)) };
     let nodes = format!("{well} of {} up", plural(reply.nodes.len(), "node"));
-    let mounts = format!("{on_air} of {} on air", plural(reply.mounts.len(), "mount"));
+    let on_fallback = match reply.mounts.iter().filter(|mount| playing::playing_of(mount).kind == "fallback").count() {
+        0 => String::new(),
+        count => format!(" ({count} on fallback)"),
+    };
+    let mounts = format!("{on_air} of {} on air{on_fallback}", plural(reply.mounts.len(), "mount"));
     format!(
         "{}  {health}  as {} sees it, revision {}\n{nodes}, {mounts}, {listeners}\n",
         look.paint(Colour::Strong, &sanitize::line(&name)),
@@ -53,17 +58,18 @@ fn headline(reply: &StatusReply, look: Look) -> String {
 
 /// What the cluster can survive, in a sentence.
 pub(super) fn survival(reply: &StatusReply) -> String {
+    let without_majority = match reply.without_majority.as_str() {
+        // A node of an earlier version.
+        "" => "Running streams go on; new sources and configuration changes are rejected.".into(),
+        sentence => sanitize::line(sentence),
+    };
     if !reply.quorum {
-        return "No majority: streams that run go on, changes are refused.".into();
+        return format!("No majority. {without_majority}");
     }
     match (reply.voters, reply.can_lose) {
         (0 | 1, _) => "It cannot survive the loss of its only voter: join two more nodes, then it survives one.".into(),
-        (2, _) => {
-            "It cannot survive the loss of either of its 2 voters: join a third node, then it survives one.".into()
-        }
-        (voters, 0) => {
-            format!("It CANNOT survive the loss of one more of its {voters} voters: mend what is wrong first.")
-        }
+        (2, _) => format!("If either of its 2 voters fails: {without_majority}"),
+        (voters, 0) => format!("If one more of its {voters} voters fails, there is no majority: {without_majority}"),
         (voters, 1) => format!("It survives the loss of any 1 of its {voters} voters."),
         (voters, more) => format!("It survives the loss of any {more} of its {voters} voters."),
     }
@@ -138,6 +144,17 @@ mod tests {
     }
 
     #[test]
+    fn a_fallback_and_a_failing_relay_follow_the_headline() {
+        let text = status(&example::impaired(), TERMINAL);
+        assert!(fits(&text), "{text}");
+        insta::assert_snapshot!(text);
+        assert!(mount::list(&example::impaired().mounts, Look::default()).contains("the server answers 404"));
+        assert!(
+            mount::show(&example::impaired().mounts[0]).contains("fallback silence for 3 min 5 s: the source stalled")
+        );
+    }
+
+    #[test]
     fn no_majority() {
         insta::assert_snapshot!(status(&example::no_majority(), TERMINAL));
     }
@@ -169,7 +186,7 @@ mod tests {
     #[test]
     fn what_it_survives_is_a_sentence() {
         let said = [(true, 1, 0), (true, 2, 0), (true, 3, 1), (true, 3, 0), (true, 5, 2), (false, 3, 0)].map(
-            |(quorum, voters, can_lose)| survival(&StatusReply { quorum, voters, can_lose, ..StatusReply::default() }),
+            |(quorum, voters, can_lose)| survival(&StatusReply { quorum, voters, can_lose, ..example::healthy() }),
         );
         insta::assert_snapshot!(said.join("\n"));
     }

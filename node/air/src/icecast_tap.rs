@@ -75,6 +75,7 @@ impl LogTap {
         let has_source = catalog.origins.contains_key(&self.name);
         let will_go_on = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
         self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
+            && !self.on_air.isolation().is_starved(&self.name)
             && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
     }
 
@@ -232,6 +233,9 @@ mod tests {
         let mut view = fixture::view();
         Arc::make_mut(view.catalog.mounts.get_mut(&name).unwrap()).hold_ms = Some(0);
         assert!(is_held(&view, 1) && !is_held(&view, 10));
+        on_air.isolation().set(Some([name.clone()].into()));
+        assert!(!is_held(&view, 1), "the mount is starved");
+        on_air.isolation().set(None);
         view.catalog.origins.remove(&name);
         assert!(!is_held(&view, 1));
     }

@@ -20,6 +20,7 @@ mod https_ports;
 mod icecast;
 mod icecast_state;
 mod icecast_tap;
+mod isolation_monitor;
 mod metrics;
 mod mount_index;
 pub mod onair;

@@ -13,6 +13,7 @@ use crate::{
     hls, hooks,
     icecast::{self, Icecast, IcecastError},
     icecast_tap::LogTap,
+    isolation_monitor,
     origin::Claims,
     relay, report, show_keeper, transcode,
 };
@@ -31,6 +32,7 @@ pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved:
     ctx.lasting.keep("the caller of hooks", ctx.clone(), |ctx, stop| Box::pin(hooks::keep(ctx, stop)));
     ctx.lasting.keep("the announcer of events", ctx.clone(), |ctx, stop| Box::pin(report::announce(ctx, stop)));
     ctx.lasting.keep("the keeper of shows", ctx.clone(), |ctx, stop| Box::pin(show_keeper::keep(ctx, stop)));
+    ctx.lasting.keep("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
     hls::start(ctx);
     fabric::start(ctx);
     fallback::start(claims.clone());

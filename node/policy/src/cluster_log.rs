@@ -93,9 +93,9 @@ impl Chronicle {
         let waits =
             if silent.is_empty() { String::new() } else { format!("; waiting for {}", node_labels(view, &silent)) };
         Some(Line::Warn(format!(
-            "no majority of the {} voters is in reach: what is on air here goes on, and DNS answers, but changes are refused, \
-             and so are sources that connect anew{waits}",
-            view.voters.len()
+            "no majority of the {} voters is in reach{waits}. {}",
+            view.voters.len(),
+            crate::health::without_majority(view)
         )))
     }
 }
@@ -151,7 +151,7 @@ mod tests {
         let lines = watch(&mut said, &it, &mut now, 60_000);
         assert_eq!(lines.len(), 2, "{lines:?}");
         assert!(
-            matches!(&lines[1], Line::Warn(text) if text.contains("changes are refused") && text.ends_with("waiting for host2"))
+            matches!(&lines[1], Line::Warn(text) if text.contains("changes need a majority") && text.contains("waiting for host2"))
         );
         it.view.quorum = true;
         let lines = watch(&mut said, &it, &mut now, 60_000);

@@ -26,6 +26,9 @@ pub enum Unfit {
     /// Taken out of service by an operator.
     #[error("it is drained")]
     Drained,
+    /// Cut off from the majority, and without audio for some mount.
+    #[error("it has no majority, and no audio for some mounts")]
+    Starved,
     /// Listeners of the others would not reach it.
     #[error("it has only a private address, and others have public ones")]
     BehindNat,
@@ -52,6 +55,9 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     }
     if member.drained {
         return Err(Unfit::Drained);
+    }
+    if !heard.load.starved.is_empty() {
+        return Err(Unfit::Starved);
     }
     if is_behind_nat(view, member) {
         return Err(Unfit::BehindNat);

@@ -11,6 +11,7 @@ use crate::{
     fitness::{Unfit, fitness, is_alive},
     followers::FOLLOWERS,
     host::node_host,
+    isolation,
     label::{node_label, node_labels},
     log_holders::{Held, Logs},
     membership::{Survival, survives},
@@ -35,7 +36,7 @@ pub enum HealthWord {
     Healthy,
     /// All is served, but something is to be done.
     Degraded,
-    /// No majority: streams go on, changes are refused.
+    /// No majority: audio goes on, configuration changes are rejected.
     Unavailable,
 }
 
@@ -77,12 +78,13 @@ pub fn health(view: &ClusterView) -> Health {
     } else if !view.quorum {
         // Where it is this node that nobody reaches, there is nothing else to start or to mend.
         let is_shut = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
-        let advice = if is_shut { "" } else { " Start the missing nodes or mend the network between them." };
+        let advice = if is_shut { "" } else { " Start the missing nodes or fix the network between them." };
         problems.push(format!(
-            "No majority: {} of {} voters in reach, {} needed. Streams go on, changes are refused.{advice}",
+            "No majority: {} of {} voters in reach, {} needed. {}{advice}",
             reachable.len(),
             view.voters.len(),
-            survival.quorum
+            survival.quorum,
+            without_majority(view)
         ));
     }
     problems.extend(unfinished_change(view));
@@ -103,6 +105,24 @@ pub fn health(view: &ClusterView) -> Health {
     // They repeat errors of other programs and servers.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
     Health { word, problems, survival }
+}
+
+/// A sentence on what works, and what does not, while there is no majority (invariant 5).
+#[must_use]
+pub fn without_majority(view: &ClusterView) -> String {
+    let audio = if view.loads.get(&view.me).is_some_and(|own| own.load.claims_need_majority) {
+        "Running streams go on, but no source or fallback can start until every node is upgraded"
+    } else if view.settings.sources_need_majority {
+        "Streams and fallbacks go on, but new sources are rejected (sources-need-majority)"
+    } else {
+        "Streams, sources and fallbacks go on"
+    };
+    let needed = match (view.voters.len(), view.catalog.members.len()) {
+        (2, 2) => "both nodes",
+        (2, _) => "both voters",
+        _ => "a majority",
+    };
+    format!("{audio}; configuration changes need {needed}.")
 }
 
 /// Voters are changed in two steps, between which both the old and the new ones are needed.
@@ -140,6 +160,9 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         Err(reason @ Unfit::BehindNat) => problems.push(format!(
             "{who} gets no listeners: {reason}. Give it the one that they reach it by: --public-ip."
         )),
+        Err(Unfit::Starved) => problems.extend(view.loads.get(&id).map(|heard| {
+            format!("{who} turns listeners away: {}. It recovers by itself.", isolation::reason(&heard.load.starved))
+        })),
         Err(Unfit::Drained | Unfit::Unknown) | Ok(()) => {}
     }
     let Some(heard) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
@@ -316,9 +339,22 @@ mod tests {
         let found = health(&it.view);
         assert_eq!(found.word, HealthWord::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        No majority: 1 of 3 voters in reach, 2 needed. Streams go on, changes are refused. Start the missing nodes or mend the network between them.
+        No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
         host2 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
         3 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
         "##);
+    }
+
+    #[test]
+    fn two_nodes_are_told_what_needs_both() {
+        let mut it = Example::nodes(2);
+        assert_eq!(
+            without_majority(&it.view),
+            "Streams, sources and fallbacks go on; configuration changes need both nodes."
+        );
+        Arc::make_mut(&mut it.view.settings).sources_need_majority = true;
+        assert!(without_majority(&it.view).contains("new sources are rejected"));
+        it.load(1).claims_need_majority = true;
+        assert!(without_majority(&it.view).contains("until every node is upgraded"));
     }
 }

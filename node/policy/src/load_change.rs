@@ -135,7 +135,7 @@ impl LoadChange {
 /// reached. Counts, rates and how far logs go change all the time.
 #[must_use]
 pub fn is_news(before: &Load, after: &Load) -> bool {
-    let state = |load: &Load| (load.ready, load.disk_full);
+    let state = |load: &Load| (load.ready, load.disk_full, load.starved.is_empty());
     state(before) != state(after)
         || before.claims != after.claims
         || before.icecast != after.icecast

@@ -51,7 +51,8 @@ impl<'a> Station<'a> {
     /// A mount of the view, which had `peak` listeners at most; `None` where there is no such mount.
     #[must_use]
     pub fn of(view: &'a ClusterView, logs: &Logs<'_>, name: &'a MountName, peak: u64, now_ms: u64) -> Option<Self> {
-        let (mount, status) = (view.catalog.mounts.get(name)?, mount_status(view, logs, name));
+        let mount = view.catalog.mounts.get(name)?;
+        let status = mount_status(view, logs, name, mount);
         let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
         let places = || view.catalog.members.values().map(|member| u64::from(member.public.max_clients)).sum();
         let connected_s =

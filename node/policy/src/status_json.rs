@@ -11,9 +11,10 @@ use crate::{
     ClusterView,
     balance::url_path,
     fitness::{fitness, is_alive},
-    health::{HealthWord, health},
+    health::{HealthWord, health, without_majority},
     label::node_label,
     log_holders::Logs,
+    playing::{Playing, playing},
     reach::{Closed, closed},
 };
 
@@ -50,6 +51,8 @@ pub struct ClusterStatus {
     pub quorum: usize,
     /// How many more may be lost.
     pub can_lose: usize,
+    /// What works, and what does not, while there is no majority.
+    pub without_majority: String,
     /// Listeners on all nodes that live.
     pub listeners: u64,
     /// Sent to listeners by all nodes that live, in bits a second.
@@ -96,6 +99,8 @@ pub struct MountStatus {
     pub name: String,
     /// `on_air` (frames come in), `held` (a source is connected, or listeners wait for one) or `silent`.
     pub state: &'static str,
+    /// What listeners hear, since when, and why.
+    pub playing: Playing,
     /// The node that has the source.
     pub origin: Option<String>,
     /// The epoch of the claim.
@@ -135,10 +140,11 @@ pub fn status(view: &ClusterView) -> Status {
         voters: view.voters.len(),
         quorum: health.survival.quorum,
         can_lose: health.survival.can_lose,
+        without_majority: without_majority(view),
         listeners: living().map(|n| u64::from(n.listeners)).sum(),
         sent_bits_per_s: living().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),
     };
-    let mounts = view.catalog.mounts.keys().map(|name| mount_status(view, &logs, name)).collect();
+    let mounts = view.catalog.mounts.iter().map(|(name, mount)| mount_status(view, &logs, name, mount)).collect();
     Status { api_version: "v1", cluster, nodes, mounts }
 }
 
@@ -183,7 +189,7 @@ pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<St
     to.iter().map(|id| node_label(view, *id)).collect()
 }
 
-pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName) -> MountStatus {
+pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName, settings: &Mount) -> MountStatus {
     let claim = view.catalog.origins.get(mount);
     let held = || logs.of_mount(mount).iter().copied();
     // The origin knows best; else whoever has most.
@@ -199,6 +205,7 @@ pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountNam
     MountStatus {
         name: mount.to_string(),
         state,
+        playing: playing(view, logs, mount, settings),
         origin: claim.map(|c| node_label(view, c.origin.node)),
         epoch: claim.map(|c| c.epoch),
         source,
@@ -254,10 +261,8 @@ pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> Ic
         .catalog
         .mounts
         .iter()
-        .filter_map(|(name, mount)| {
-            let status = mount_status(view, &logs, name);
-            view.catalog.origins.contains_key(name).then(|| icecast_source(view, name, mount, &status))
-        })
+        .filter(|(name, _)| view.catalog.origins.contains_key(*name))
+        .map(|(name, mount)| icecast_source(view, name, mount, &mount_status(view, &logs, name, mount)))
         .collect();
     let mut stats = Map::new();
     stats.insert("admin".into(), json!(server.admin));
@@ -285,11 +290,15 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
     };
     put("audio_info", said("audio-info"));
     put("genre", said("genre").or_else(|| mount.genre.clone()));
+    put("playing", Some(status.playing.kind.to_string()));
+    put("playing_name", status.playing.name.clone());
+    put("playing_reason", Some(status.playing.reason.clone()));
     put("server_description", said("description").or_else(|| mount.description.clone()));
     put("server_name", said("name").or_else(|| mount.title.clone()));
     put("server_type", status.content_type.clone());
     put("server_url", said("url").or_else(|| mount.url.clone()));
     put("title", Some(status.title.text().to_owned()).filter(|t| !t.is_empty()));
+    out.extend(status.playing.since_ms.map(|since_ms| ("playing_since_ms".into(), json!(since_ms))));
     out.insert("listenurl".into(), json!(format!("http://{HOST}{}", url_path(name))));
     out.insert("bitrate".into(), json!(status.bitrate_bits_per_s.saturating_add(500) / 1000));
     out.insert("listeners".into(), json!(status.listeners));

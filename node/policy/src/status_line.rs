@@ -1,11 +1,14 @@
 //! A node in one line, for `systemctl status`.
 
-use crate::{ClusterView, fitness::is_alive, health::health};
+use std::collections::BTreeMap;
+
+use crate::{ClusterView, fitness::is_alive, health::health, log_holders::Logs, playing::of_active_mounts};
 
 /// More mounts than these are counted, and not named.
 const NAMED_MAX: usize = 3;
 
-/// As `healthy · 3/3 · origin of /live.ogg · 512 listeners`, and the gravest problem where there is one.
+/// As `healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 1 source`, then the first impaired mount and the gravest
+/// problem.
 #[must_use]
 pub fn status_line(view: &ClusterView) -> String {
     let (health, members) = (health(view), &view.catalog.members);
@@ -20,8 +23,22 @@ pub fn status_line(view: &ClusterView) -> String {
     }
     let listeners = view.loads.get(&view.me).map_or(0, |own| own.load.listeners);
     parts.push(format!("{listeners} listener{}", if listeners == 1 { "" } else { "s" }));
+    parts.extend(playing(view));
     parts.extend(health.problems.into_iter().take(1));
     parts.join(" · ")
+}
+
+fn playing(view: &ClusterView) -> impl Iterator<Item = String> {
+    let (mounts, mut counts) = (of_active_mounts(view, &Logs::of(view)), BTreeMap::new());
+    mounts.values().for_each(|playing| *counts.entry(playing.kind).or_insert(0_usize) += 1);
+    let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+    let impaired = mounts.iter().find(|(_, playing)| playing.impaired).map(|(mount, playing)| {
+        let name = playing.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+        // In minutes, so that the line does not change every second.
+        let time = playing.for_s.map(|seconds| format!(" for {} min", seconds / 60)).unwrap_or_default();
+        format!("{mount} plays {}{name}{time}: {}", playing.kind, playing.reason)
+    });
+    (!counts.is_empty()).then(|| format!("playing: {}", counts.join(", "))).into_iter().chain(impaired)
 }
 
 #[cfg(test)]
@@ -35,7 +52,12 @@ mod tests {
         it.on_air("/live.ogg", 1, 1, 10, &[1, 2, 3]);
         it.on_air("/other.ogg", 2, 1, 10, &[1, 2, 3]);
         it.load(1).listeners = 512;
-        assert_eq!(status_line(&it.view()), "healthy · 3/3 · origin of /live.ogg · 512 listeners");
+        assert_eq!(status_line(&it.view()), "healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 2 source");
+        it.on_air("/other.ogg", 2, 2, 10, &[]);
+        assert!(
+            status_line(&it.view())
+                .contains("1 nothing, 1 source · /other.ogg plays nothing: the source sends no audio")
+        );
         it.heard(3).age_ms = 9_000;
         let line = status_line(&it.view());
         assert!(line.starts_with("degraded · 2/3") && line.contains("host3"), "{line}");

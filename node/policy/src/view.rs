@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     claims::ClaimReports,
     https::HttpsLoad,
+    playing::ChangeTimes,
     reach::{Told, Unreached},
     settings::ClusterSettings,
     transcode::TranscoderLoad,
@@ -107,6 +108,18 @@ pub struct Load {
     /// Why it lately refused what sources of these mounts sent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<MountName, String>,
+    /// Why its last attempts to fetch these relayed mounts failed. Secrets are redacted.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub relay_failures: BTreeMap<MountName, String>,
+    /// The first few mounts for which it has no audio while it is isolated. See [`crate::isolation`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub starved: Vec<MountName>,
+    /// Whether the cluster's feature level is too low for claims without a majority. Not sent to other nodes.
+    #[serde(skip)]
+    pub claims_need_majority: bool,
+    /// When this node last saw each mount change what it plays. Not sent to other nodes.
+    #[serde(skip)]
+    pub playing_changed_ms: ChangeTimes,
     /// What it can do for transcoding mounts.
     pub transcoder: TranscoderLoad,
     /// Each mount that this node holds a log of.

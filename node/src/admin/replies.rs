@@ -7,13 +7,14 @@ use autoradio_policy::{
     ClusterView,
     balance::{Explained, explain},
     fitness::is_alive,
-    health::health,
+    health::{health, without_majority},
     label::node_label,
     log_holders::{Held, Logs},
+    playing::{Playing, playing},
     reach::{Closed, closed},
     status_json::unreached_by,
 };
-use autoradio_proto::admin::{ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
+use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 
 use super::settings;
 
@@ -35,6 +36,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         answered_by: node_label(view, view.me),
         revision: view.catalog.revision,
         problems: health.problems,
+        without_majority: without_majority(view),
     }
 }
 
@@ -116,6 +118,20 @@ pub(super) fn mount(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount
         source_url: urls.first().cloned().unwrap_or_default(),
         node_url: view.settings.domain().and_then(|_| fronts(view).next()).map_or_else(String::new, at_node(name)),
         listen_urls: urls,
+        playing: Some(playing_to_wire(playing(view, logs, name, mount))),
+    }
+}
+
+fn playing_to_wire(playing: Playing) -> wire::Playing {
+    wire::Playing {
+        kind: playing.kind.to_string(),
+        name: playing.name.or(playing.dj).unwrap_or_default(),
+        since_ms: playing.since_ms,
+        for_s: playing.for_s,
+        reason: playing.reason,
+        detail: playing.detail.unwrap_or_default(),
+        impaired: playing.impaired,
+        waiting_sources: playing.waiting_sources,
     }
 }
 

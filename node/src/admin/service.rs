@@ -102,6 +102,11 @@ impl Admin for AdminService {
     async fn get_mount(&self, request: Request<GetMountRequest>) -> Result<Response<MountInfo>, Status> {
         let context = self.for_viewer(&Asker::of(&request)).await?;
         let name = parse(&request.into_inner().name)?;
+        // It is a status view, so a node without a majority answers from its last known configuration.
+        let known = context.raft.catalog().mounts.get(&name).cloned();
+        if let Some(mount) = known.filter(|_| !context.raft.has_majority()) {
+            return Ok(Response::new(info(&context, &name, &mount)));
+        }
         let (mount, _) = mounts::get(&context.raft, &name).await?;
         Ok(Response::new(info(&context, &name, &mount)))
     }

@@ -1,44 +1,61 @@
-//! When a node may be sent listeners: when it has caught up with the cluster.
+//! Decides when a node may be sent listeners: when it has caught up with the cluster, or has found that there is no majority.
 
 use std::time::Duration;
 
 use autoradio_machine::Catalog;
 use autoradio_process::backoff::Backoff;
 use autoradio_watched::News;
+use tokio::time::sleep;
 
 use crate::context::Context;
 
-/// First and longest wait between looks.
+/// First and longest wait between attempts to catch up.
 const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// How often a starting node checks whether it is isolated.
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Sets the node ready once it has applied what the cluster had when it asked.
+/// Sets the node ready. An isolated node serves from its last known configuration (invariant 5).
 pub(super) async fn announce(context: Context) {
-    let mut backoff = Backoff::new(RETRY.0, RETRY.1);
-    loop {
-        match context.stop.run_until_cancelled(context.raft.barrier()).await {
-            None => return,
-            Some(Ok(())) => break,
-            Some(Err(error)) => tracing::debug!(%error, "not caught up yet"),
-        }
-        if context.stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
+    let announce = async {
+        let is_current = tokio::select! {
+            () = catch_up(&context) => true,
+            () = isolated_with_configuration(&context) => false,
+        };
+        if context.raft.watch_catalog().until(|catalog| is_published(&context, catalog)).await.is_err() {
             return;
         }
-    }
-    // Until the others know where this node is, it is sent nobody; and they take it for one that has never started, which may be
-    // let in anew under its id.
-    let (me, mut catalog) = (context.raft.node_id(), context.raft.watch_catalog());
-    let is_known = |catalog: &Catalog| catalog.members.get(&me).is_some_and(|member| !member.client_urls.is_empty());
-    let known = context.config.client_urls.is_empty() || {
-        let known = context.stop.run_until_cancelled(catalog.until(is_known)).await;
-        matches!(known, Some(Ok(_)))
+        context.metrics.life.set_ready(true);
+        tracing::info!(node = %context.config.name, "ready");
+        if !is_current {
+            tracing::warn!("no majority: serving from the last known configuration");
+            catch_up(&context).await;
+        }
+        // A node that is told to restart again at once keeps its turn.
+        context.air.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name)).await;
     };
-    if !known {
-        return;
+    context.stop.run_until_cancelled(announce).await;
+}
+
+/// Returns when the node has applied what the cluster had when it asked.
+async fn catch_up(context: &Context) {
+    let mut backoff = Backoff::new(RETRY.0, RETRY.1);
+    while let Err(error) = context.raft.barrier().await {
+        tracing::debug!(%error, "not caught up yet");
+        sleep(backoff.step()).await;
     }
-    context.metrics.life.set_ready(true);
-    tracing::info!(node = %context.config.name, "ready");
-    // A node that is told to restart again at once keeps its turn.
-    let given_back =
-        context.air.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name));
-    context.stop.run_until_cancelled(given_back).await;
+}
+
+async fn isolated_with_configuration(context: &Context) {
+    let is_member =
+        |catalog: &Catalog| catalog.members.contains_key(&context.raft.node_id()) && is_published(context, catalog);
+    while !(context.air.on_air.isolation().is_isolated() && context.raft.with_catalog(is_member)) {
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// Until the others know this node's addresses, they send it nobody. They also take it for a node that has never started, which may
+/// join again under its id.
+fn is_published(context: &Context, catalog: &Catalog) -> bool {
+    context.config.client_urls.is_empty()
+        || catalog.members.get(&context.raft.node_id()).is_some_and(|member| !member.client_urls.is_empty())
 }

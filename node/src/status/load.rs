@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_cluster::trust;
-use autoradio_machine::MountName;
+use autoradio_machine::{Level, Machine, MountName};
 use autoradio_policy::{Load, MountLoad};
 
 use crate::context::Context;
@@ -40,6 +40,10 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,
         refused: ctx.air.on_air.shows().refused(),
+        relay_failures: ctx.air.on_air.shows().relay_failures(),
+        starved: ctx.air.on_air.isolation().reported(),
+        claims_need_majority: ctx.raft.read(Machine::level) < Level::FOURTH,
+        playing_changed_ms: ctx.air.on_air.shows().change_times(),
         transcoder: ctx.air.transcoders.load(),
         mounts,
         claims: ctx.raft.claims().own(),

@@ -6,6 +6,7 @@ use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_policy::{
     ClusterView, fitness,
     forwarded::Client,
+    isolation,
     status_json::{IcecastServer, IcecastStatus, icecast_status_json, status},
 };
 use axum::{
@@ -146,7 +147,10 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
     if !pages.metrics.life.ready() {
         return Some("the node is starting".to_owned());
     }
-    // Without a majority it serves on (ARCHITECTURE §5.5), so that is no reason. Full is none either: the node is well.
+    if let Some(own) = view.loads.get(&view.me).filter(|own| !own.load.starved.is_empty()) {
+        return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
+    }
+    // A node without a majority is healthy while it has audio (invariant 5). So is a full one.
     match fitness::fitness(view, view.me) {
         Ok(()) | Err(fitness::Unfit::ClientsFull | fitness::Unfit::BandwidthFull) => None,
         Err(why) => Some(format!("this node gets no new listeners: {why}")),

@@ -97,6 +97,7 @@ async fn metrics_have_mounts_and_nodes() {
     for line in [
         "autoradio_mount_listeners{mount=\"/live.ogg\"} 5",
         "autoradio_node_fit{node=\"host3\"} 1",
+        "autoradio_mount_playing{mount=\"/live.ogg\"} 1",
         "autoradio_quorum 1",
     ] {
         assert!(body.lines().any(|l| l == line), "{line} is missing in\n{body}");

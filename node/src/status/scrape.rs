@@ -9,6 +9,7 @@ use autoradio_policy::{
     ClusterView, fitness,
     health::{DNS_SERVING, health},
     log_holders::Logs,
+    playing::{Kind, of_active_mounts},
 };
 use autoradio_store::Role;
 use prometheus_client::{
@@ -69,6 +70,7 @@ impl ByLabel {
                 nodes(registry, &view);
                 mounts(registry, &view);
                 logs(registry, &view, &on_air);
+                playing(registry, &view);
                 judgement(registry, &view);
             });
             Arc::from(text)
@@ -139,6 +141,22 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
     registry.register("mount_bitrate_bits_per_second", "A mount's bit rate, as measured on this node", bitrate);
     registry.register("mount_source_up", "Whether a mount has a source on any node; a fallback is none", source);
     registry.register("mount_epoch", "Epoch of a mount's newest frame on this node", epoch);
+}
+
+fn playing(registry: &mut Registry, view: &ClusterView) {
+    let (mut kinds, mut times, active) = (ByMount::new(), ByMount::new(), of_active_mounts(view, &Logs::of(view)));
+    let changes = view.loads.get(&view.me).map(|own| own.load.playing_changed_ms.clone()).unwrap_or_default();
+    for name in view.catalog.mounts.keys() {
+        let idle = || (Kind::Nothing, changes.get(name).copied());
+        let (kind, since_ms) = active.get(name).map_or_else(idle, |playing| (playing.kind, playing.since_ms));
+        kinds.add(name, ConstGauge::new(kind as i64));
+        times.add(name, ConstGauge::new(number(since_ms.unwrap_or(0) / 1_000)));
+    }
+    let failing = active.values().filter(|playing| playing.has_failing_relay()).count();
+    let help = "What a mount plays: 0 nothing, 1 source, 2 DJ, 3 relay, 4 fallback, 5 transcoder";
+    registry.register("mount_playing", help, kinds);
+    registry.register("mount_playing_since_seconds", "When a mount began to play that, since 1970; 0: unknown", times);
+    registry.register("relays_failing", "Relayed mounts whose URLs all fail", ConstGauge::new(number(failing as u64)));
 }
 
 /// Read from the logs themselves: this node's own report may be a second older than the origin's.

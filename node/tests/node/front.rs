@@ -25,6 +25,7 @@ mod relay;
 mod reporting;
 mod sender;
 mod short;
+mod status;
 mod untrusted;
 
 /// A mount that was created, and how to log in there.

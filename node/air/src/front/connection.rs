@@ -146,7 +146,10 @@ impl Front {
 
     /// Waits until this node knows what any node knew now; without a majority its own knowledge must do.
     pub(super) async fn catch_up(&self) {
-        let _caught_up = timeout(CATCH_UP_LIMIT, self.context().raft.barrier()).await;
+        let ctx = self.context();
+        if !ctx.on_air.isolation().is_isolated() {
+            let _caught_up = timeout(CATCH_UP_LIMIT, ctx.raft.barrier()).await;
+        }
     }
 
     /// Who may send to the mount by these credentials; else what to answer.

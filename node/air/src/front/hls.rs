@@ -22,7 +22,7 @@ use super::{
     connection::{Front, Request},
     date,
     listener::hold::{hold_of, is_heard},
-    listener_admission::{check_mount, refusal_for},
+    listener_admission::{check_audio, check_mount, refusal_for},
 };
 use crate::{
     context::Context,
@@ -95,6 +95,7 @@ async fn admit(
     if ctx.hls.is_kicked(mount, household) {
         return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()));
     }
+    check_audio(ctx, mount)?;
     if !is_heard(front, mount, settings, hold_of(ctx, mount)).await {
         return Err(Refuse::SilentMount);
     }
@@ -172,6 +173,7 @@ async fn listed(
         // Anew each time: a sibling in AAC may have been made meanwhile.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
+        check_audio(ctx, live.name())?;
         let is_past = listed.is_behind && asker == Asker::New;
         // After a partition the playlist starts again with one segment, and a player that is listening needs it at once.
         let enough = if asker == Asker::New { SEGMENTS_MIN } else { 1 };
@@ -211,6 +213,7 @@ async fn held(
         if let Some(segment) = find() {
             return Ok(segment);
         }
+        check_audio(ctx, window.live().name())?;
         if !may_come {
             return Err(no_such_segment());
         }

@@ -17,7 +17,7 @@ use super::{
     FrontError,
     connection::{Front, Request, Served},
     date,
-    listener_admission::{Admission, admission},
+    listener_admission::{Admission, admission, check_audio},
     liveness,
     player::Player,
     transport::Transport,
@@ -56,7 +56,7 @@ enum Ended {
     Gone,
     /// It did not read fast enough.
     Slow(&'static str),
-    /// The mount had no source for longer than its hold.
+    /// The mount had no source for longer than its hold, or is starved.
     NoSource,
     /// The mount was deleted.
     Deleted,
@@ -74,6 +74,9 @@ impl Ended {
             Self::Slow(why) => {
                 ctx.metrics.slow_listeners_total.inc();
                 tracing::info!(%mount, "listener dropped for being too slow: {why}");
+            }
+            Self::NoSource if ctx.on_air.isolation().is_starved(mount) => {
+                tracing::debug!(%mount, "listener disconnected: no majority and no audio");
             }
             Self::NoSource => tracing::info!(%mount, "listener let go: no source for longer than its hold"),
             Self::Deleted => tracing::debug!(%mount, "listener let go: the mount was deleted"),
@@ -206,7 +209,7 @@ async fn begin(
     // What is of no known codec may be anything, for a transcoder also a list of what it would fetch.
     let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
-        request.refuse(&Refuse::SilentMount).await?;
+        request.refuse(&check_audio(ctx, mount).err().unwrap_or(Refuse::SilentMount)).await?;
         return Ok(None);
     };
     let head = head_of(ctx, &request, &settings, mount, &joined.burst.content_type);

@@ -25,6 +25,10 @@ pub(super) fn admission(
 ) -> Admission {
     let ctx = front.context();
     let view = ctx.view.now();
+    if let Err(refuse) = check_audio(ctx, mount) {
+        let other = (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure)).flatten();
+        return other.map_or(Admission::Refused(refuse), Admission::Elsewhere);
+    }
     if let Err(refuse) = check_mount(ctx, settings, mount) {
         return Admission::Refused(refuse);
     }
@@ -52,8 +56,17 @@ pub(super) fn refusal_for(no_place: NoPlace) -> Refuse {
     })
 }
 
-/// Refuses where the mount has as many listeners as it may have, at all fronts and Icecasts.
+/// Rejects the listeners of a mount that is starved here.
+pub(super) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), Refuse> {
+    if ctx.on_air.isolation().is_starved(mount) {
+        return Err(Refuse::Busy(format!("this node has no majority, and no audio for {mount}; try another node")));
+    }
+    Ok(())
+}
+
+/// Rejects a listener if the mount is starved here, or has reached its limit of listeners in the whole cluster.
 pub(super) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), Refuse> {
+    check_audio(ctx, mount)?;
     let Some(most) = settings.max_listeners else { return Ok(()) };
     let view = ctx.view.now();
     let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));

@@ -47,6 +47,10 @@ async fn is_known(front: &Front, mount: &MountName) -> bool {
 pub(super) async fn listener(front: &Front, mount: &MountName, head_only: bool) -> Option<Vec<u8>> {
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = front.mount(mount).await else { return refused(Refuse::UnknownMount) };
+    if front.context().on_air.isolation().is_starved(mount) {
+        // Admission sends the listener to a node that has audio, or rejects it.
+        return None;
+    }
     if let Err(refuse) = listener_admission::check_mount(front.context(), &settings, mount) {
         return refused(refuse);
     }

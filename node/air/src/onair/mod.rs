@@ -5,6 +5,7 @@ mod awake_clock;
 mod burst;
 mod chunks;
 mod hls_window;
+mod isolation;
 mod live;
 #[cfg(test)]
 mod ogg_tests;
@@ -17,6 +18,7 @@ pub use awake_clock::AwakeClock;
 pub use burst::Burst;
 pub use chunks::{Chunk, Joined, Missed};
 pub(crate) use hls_window::{Listed, Window};
+pub use isolation::Isolation;
 pub(crate) use live::{Cursor, LineId, Next, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use peer_queries::Elsewhere;

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tracing_mutex::stdsync::RwLock;
 
 use super::{
-    Audience, Shows,
+    Audience, Isolation, Shows,
     awake_clock::AwakeClock,
     live::{Listening, LiveMount},
 };
@@ -29,6 +29,7 @@ pub struct OnAir {
     clock: AwakeClock,
     audience: Audience,
     shows: Shows,
+    isolation: Isolation,
 }
 
 impl OnAir {
@@ -57,6 +58,12 @@ impl OnAir {
     #[must_use]
     pub fn shows(&self) -> &Shows {
         &self.shows
+    }
+
+    /// Whether this node is isolated, and the mounts that are starved here.
+    #[must_use]
+    pub fn isolation(&self) -> &Isolation {
+        &self.isolation
     }
 
     /// A mount's log, if this node has one.

@@ -6,14 +6,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::{Catalog, MountName, Origin};
-use autoradio_text::Title;
+use autoradio_machine::{Catalog, MountName, Origin, Relay};
+use autoradio_policy::{head::first_chars, playing::ChangeTimes};
+use autoradio_text::{Title, redact, sanitize};
+use autoradio_watched::Watched;
+use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 
 /// How long the status says why a source was refused: time enough to go and look.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(300);
 /// How many of those a load report carries.
 const REFUSALS_MAX: usize = 16;
+/// How many relay failures a load report carries, and how long each may be. The report goes to every node each second.
+const RELAY_FAILURES_MAX: usize = 32;
+const RELAY_FAILURE_CHARS_MAX: usize = 400;
 const UNPOISONED: &str = "nothing panics while it holds the shows";
 
 /// The time in which one encoder has a mount, over however many connections.
@@ -29,15 +35,28 @@ struct Show {
     listener_peak: u64,
     /// Why a source was refused, and when.
     refused: Option<(String, Instant)>,
+    relay_failure: Option<RelayFailure>,
+}
+
+/// The last failed attempt to fetch a relayed mount.
+#[derive(Debug)]
+struct RelayFailure {
+    /// The failure is forgotten when these settings change.
+    relay: Relay,
+    reason: String,
+    at: Instant,
 }
 
 /// Each mount's last show. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Shows(Arc<Mutex<BTreeMap<MountName, Show>>>);
+pub struct Shows {
+    shows: Arc<Mutex<BTreeMap<MountName, Show>>>,
+    change_times: watch::Sender<ChangeTimes>,
+}
 
 impl Shows {
     fn with<R>(&self, mount: &MountName, f: impl FnOnce(&mut Show) -> R) -> R {
-        f(self.0.lock().expect(UNPOISONED).entry(mount.clone()).or_default())
+        f(self.shows.lock().expect(UNPOISONED).entry(mount.clone()).or_default())
     }
 
     /// Takes in a source's claim.
@@ -51,6 +70,7 @@ impl Shows {
             if encoder != show.encoder || !follows_another {
                 *show = Show { encoder, follows_another, refused: show.refused.take(), ..Show::default() };
             }
+            show.relay_failure = None;
             show.epochs = (show.epochs.1, epoch);
         });
     }
@@ -75,9 +95,43 @@ impl Shows {
         })
     }
 
-    /// Forgets mounts that are no more.
+    /// Forgets deleted mounts, and the failures of relays whose settings have changed.
     pub(crate) fn retain(&self, catalog: &Catalog) {
-        self.0.lock().expect(UNPOISONED).retain(|mount, _| catalog.mounts.contains_key(mount));
+        self.shows.lock().expect(UNPOISONED).retain(|name, show| {
+            let Some(mount) = catalog.mounts.get(name) else { return false };
+            show.relay_failure.take_if(|failure| mount.relay.as_ref() != Some(&failure.relay));
+            true
+        });
+    }
+
+    /// Records why all URLs of a relay failed, or with `None` that one works.
+    pub(crate) fn set_relay_failure(&self, mount: &MountName, relay: &Relay, reason: Option<&str>) {
+        let failure = reason.map(|reason| RelayFailure {
+            relay: relay.clone(),
+            reason: first_chars(&sanitize::line(&redact::urls_in(reason)), RELAY_FAILURE_CHARS_MAX).to_owned(),
+            at: Instant::now(),
+        });
+        self.with(mount, |show| show.relay_failure = failure);
+    }
+
+    /// The recent failures of relays on this node. That of an on-demand relay outlasts the listener who caused the attempt.
+    #[must_use]
+    pub fn relay_failures(&self) -> BTreeMap<MountName, String> {
+        let recent = |(mount, show): (&MountName, &Show)| {
+            let failure = show.relay_failure.as_ref().filter(|failure| failure.at.elapsed() < REFUSAL_SHOWN)?;
+            Some((mount.clone(), failure.reason.clone()))
+        };
+        self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(RELAY_FAILURES_MAX).collect()
+    }
+
+    pub(crate) fn set_change_times(&self, times: ChangeTimes) {
+        self.change_times.send_replace(times);
+    }
+
+    /// When this node last saw each mount change what it plays.
+    #[must_use]
+    pub fn change_times(&self) -> ChangeTimes {
+        self.change_times.value()
     }
 
     /// Nobody could play what a source sent.
@@ -92,13 +146,13 @@ impl Shows {
             let (why, _) = show.refused.as_ref().filter(|(_, at)| at.elapsed() < REFUSAL_SHOWN)?;
             Some((mount.clone(), why.clone()))
         };
-        self.0.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
+        self.shows.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
     }
 
     /// The most listeners that the show had in the cluster while this node ran.
     #[must_use]
     pub fn listener_peak(&self, mount: &MountName) -> u64 {
-        self.0.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
+        self.shows.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
     }
 }
 
@@ -118,5 +172,20 @@ mod tests {
         assert_eq!(begins(3, "butt", 2), None);
         assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
         assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
+    }
+
+    #[test]
+    fn relay_failure_is_redacted_and_ends_with_success_or_new_settings() {
+        let (shows, catalog) = (Shows::default(), autoradio_policy::fixture::view().catalog);
+        let mount = MountName::parse("/live.ogg").unwrap();
+        let relay = Relay { urls: Vec::new(), on_demand: false, allow_private: false };
+        let fail = || shows.set_relay_failure(&mount, &relay, Some("http://a.test/x?key=secret failed"));
+        fail();
+        assert_eq!(shows.relay_failures()[&mount], "http://a.test/x?… failed");
+        shows.set_relay_failure(&mount, &relay, None);
+        assert!(shows.relay_failures().is_empty());
+        fail();
+        shows.retain(&catalog);
+        assert!(shows.relay_failures().is_empty());
     }
 }

@@ -113,6 +113,8 @@ impl Puller<'_> {
                 },
             };
             let began = Instant::now();
+            let failure = found.as_ref().err().map(String::as_str);
+            self.ctx().on_air.shows().set_relay_failure(self.name, &self.relay, failure);
             let after = match found {
                 Ok(found) => {
                     told.clear();
@@ -120,7 +122,7 @@ impl Puller<'_> {
                 }
                 Err(why) => {
                     if why != told {
-                        tracing::warn!(mount = %self.name, "no URL of the relay can be had, they are tried on: {why}");
+                        tracing::warn!(mount = %self.name, "all relay URLs failed; retrying: {why}");
                         told = why;
                     }
                     // What stands in for a source may be heard meanwhile.

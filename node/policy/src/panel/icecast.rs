@@ -68,11 +68,25 @@ fn source_stats(xml: &mut Xml, server: &Server<'_>, station: &Station<'_>) {
     xml.text("server_type", station.content_type());
     xml.text("server_url", station.said("url", &mount.url));
     xml.text("title", station.title());
+    playing(xml, station);
     let Some(origin) = station.origin else { return };
     xml.text("source_ip", &origin.source);
     xml.text("user_agent", &origin.user_agent);
     if let Some(since_ms) = origin.since_ms {
         server.time(xml, "stream_start", since_ms);
+    }
+}
+
+/// Elements that Icecast does not have: what listeners hear, since when, and why.
+fn playing(xml: &mut Xml, station: &Station<'_>) {
+    let playing = &station.status.playing;
+    xml.text("playing", playing.kind);
+    if let Some(name) = &playing.name {
+        xml.text("playing_name", name);
+    }
+    xml.text("playing_reason", &playing.reason);
+    if let Some(since_ms) = playing.since_ms {
+        xml.text("playing_since_ms", since_ms);
     }
 }
 
@@ -86,6 +100,7 @@ pub fn mounts(stations: &[Station<'_>]) -> String {
                 xml.text("listeners", station.status.listeners);
                 xml.text("Connected", station.connected_s);
                 xml.text("content-type", station.content_type());
+                playing(xml, station);
             });
         }
     })

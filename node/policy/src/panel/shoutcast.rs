@@ -11,7 +11,7 @@ type Fields = Vec<(&'static str, Value)>;
 
 /// Listeners are told apart by their addresses where those were gathered, which is not done for everybody who asks.
 fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
-    let (mount, current) = (station.mount, station.status.listeners);
+    let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
     let twice = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
     vec![
         ("currentlisteners", current.into()),
@@ -29,6 +29,11 @@ fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
         ("samplerate", station.sound().map_or(0, |(rate, _)| rate).into()),
         ("content", station.content_type().into()),
         ("version", SERVER_ID.into()),
+        // SHOUTcast does not have these.
+        ("playing", playing.kind.to_string().into()),
+        ("playingname", playing.name.as_deref().unwrap_or_default().into()),
+        ("playingreason", playing.reason.as_str().into()),
+        ("playingsincems", playing.since_ms.unwrap_or(0).into()),
     ]
 }
 

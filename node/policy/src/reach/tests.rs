@@ -51,7 +51,7 @@ fn a_node_that_nobody_reaches_is_not_told_to_start_the_others() {
         it.heard(other).age_ms = 40_500;
     }
     insta::assert_snapshot!(said(&it), @r##"
-    No majority: 1 of 3 voters in reach, 2 needed. Streams go on, changes are refused.
+    No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority.
     host2 can call the others, but nobody reaches its port 2380: open it in the firewall (host1 and host3 tried for 40 s).
     "##);
 }

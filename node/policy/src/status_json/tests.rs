@@ -60,6 +60,8 @@ fn icecasts_form() {
           "dummy": null,
           "listeners": 12,
           "listenurl": "http://radio.test/a.mp3",
+          "playing": "source",
+          "playing_reason": "the source is connected",
           "server_name": "Radio X",
           "server_type": "audio/mpeg",
           "title": "Nina \"S\""

@@ -84,7 +84,10 @@ pub(in crate::front) fn is_current(ctx: &Context, live: &LiveMount, waited: Dura
 
 /// Whether a show has ended, and the mount's fallback is yet to begin: who comes meanwhile waits for it with the others.
 pub(super) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
-    !settings.fallback.is_empty() && live.is_past() && live.silent_for() < Some(hold_of(ctx, live.name()))
+    !settings.fallback.is_empty()
+        && !ctx.on_air.isolation().is_starved(live.name())
+        && live.is_past()
+        && live.silent_for() < Some(hold_of(ctx, live.name()))
 }
 
 /// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
@@ -94,7 +97,7 @@ fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool
 
 /// Whether listeners stay that have heard nothing for so long.
 pub(in crate::front) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
-    silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent)
+    !ctx.on_air.isolation().is_starved(mount) && (silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent))
 }
 
 /// How long listeners of this mount are held now.

@@ -23,6 +23,8 @@ use crate::{
 const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
 /// How often is looked whether a silent source still holds the mount.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often a held listener checks whether its mount is starved. Chunks come more often, so a playing mount never does.
+const STARVED_POLL_EVERY: Duration = Duration::from_secs(2);
 /// A player that closed only its sending side (`printf … | nc`) is served on while chunks come. One that is gone looks the
 /// same until it is written to, so that it does not count as a listener while nothing is sent.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
@@ -148,7 +150,7 @@ async fn next(
 ) -> Result<Option<Chunk>, Ended> {
     loop {
         let left = hold.saturating_sub(listening.silent_for());
-        let left = if left.is_zero() { LOOK_EVERY } else { left };
+        let left = if left.is_zero() { LOOK_EVERY } else { left.min(STARVED_POLL_EVERY) };
         let waited = tokio::select! {
             waited = timeout(left, listening.chunk_after(number)) => waited,
             () = hangs_up(stream) => return Err(Ended::Gone),

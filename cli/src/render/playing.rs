@@ -1,0 +1,73 @@
+//! What a mount's listeners hear, since when, and why.
+
+use std::time::Duration;
+
+use autoradio_proto::admin::{MountInfo, Playing};
+
+use super::{Colour, Look, mount::is_on_air};
+use crate::{duration, sanitize};
+
+/// `status` and `check` name this many impaired mounts and count the rest, so that they fit on a screen.
+const NAMED_MAX: usize = 5;
+
+/// What the node reports. For a node of an earlier version, what its other fields imply.
+pub(crate) fn playing_of(mount: &MountInfo) -> Playing {
+    mount.playing.clone().unwrap_or_else(|| {
+        let (kind, name) = match (mount.fallback.as_str(), mount.dj.as_str()) {
+            _ if !is_on_air(mount) => ("nothing", ""),
+            ("", "") if mount.user_agent.starts_with("relay of ") => ("relay", ""),
+            ("", "") if mount.source.starts_with('/') => ("transcoder", mount.source.as_str()),
+            ("", "") => ("source", ""),
+            ("", dj) => ("dj", dj),
+            (fallback, _) => ("fallback", fallback),
+        };
+        let impaired = mount.waiting || kind == "fallback";
+        Playing { kind: kind.into(), name: name.into(), impaired, ..Playing::default() }
+    })
+}
+
+fn after(separator: &str, text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("{separator}{text}") }
+}
+
+fn time(playing: &Playing) -> String {
+    playing.for_s.map(|seconds| duration::show(Duration::from_secs(seconds))).unwrap_or_default()
+}
+
+/// `fallback 3 min`, for a table. The time has only its largest unit.
+pub(super) fn brief(playing: &Playing) -> String {
+    let time = time(playing);
+    format!("{}{}", playing.kind, after(" ", &time.split(' ').take(2).collect::<Vec<_>>().join(" ")))
+}
+
+/// `fallback silence for 3 min 2 s: the source stalled`, and the error behind that reason.
+pub(super) fn full(playing: &Playing) -> String {
+    let Playing { kind, name, reason, detail, .. } = playing;
+    [kind.clone(), after(" ", name), after(" for ", &time(playing)), after(": ", reason), after(": ", detail)].concat()
+}
+
+/// `/live.mp3 plays fallback silence for 3 min: the source stalled.`
+pub(crate) fn playing_sentence(mount: &MountInfo) -> String {
+    let playing = playing_of(mount);
+    format!(
+        "{} plays {}{}.",
+        mount.name,
+        full(&playing),
+        after("; a source waits at ", &playing.waiting_sources.join(", "))
+    )
+}
+
+/// A sentence for each of the first impaired mounts.
+pub(crate) fn impaired_mounts<'a>(mounts: impl Iterator<Item = &'a MountInfo>) -> Vec<String> {
+    let mut impaired = mounts.filter(|mount| playing_of(mount).impaired);
+    let mut sentences: Vec<String> = impaired.by_ref().take(NAMED_MAX).map(playing_sentence).collect();
+    let more = impaired.count();
+    sentences.extend((more > 0).then(|| format!("And {more} more: see radioctl list-mounts.")));
+    sentences
+}
+
+/// Sentences as warning lines.
+pub(super) fn warnings(sentences: impl IntoIterator<Item = String>, look: Look) -> String {
+    let sign = look.paint(Colour::Poor, "!");
+    sentences.into_iter().map(|sentence| format!("{sign} {}\n", look.wrap(&sanitize::line(&sentence), 2))).collect()
+}

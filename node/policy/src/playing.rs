@@ -1,0 +1,227 @@
+//! Decides what a mount's listeners hear, since when, and why. Every status view shows the result of [`playing`].
+
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+use autoradio_machine::{Mount, MountName, Origin};
+use autoradio_text::redact;
+use serde::Serialize;
+
+use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::node_label, log_holders::Logs};
+
+/// A node notices a change of programme at most this late. A claim's own time is preferred within it, so that all nodes agree.
+const NOTICED_WITHIN_MS: u64 = 5_000;
+const RELAY_FAILED: &str = "all relay URLs failed";
+
+/// Where a mount's audio comes from. The numbers are the values of the metric `mount_playing`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// No frames arrive.
+    Nothing = 0,
+    /// An encoder that logged in as the mount's own user.
+    Source = 1,
+    /// A DJ's encoder.
+    Dj = 2,
+    /// Another station.
+    Relay = 3,
+    /// One of the mount's fallbacks.
+    Fallback = 4,
+    /// Another mount, transcoded.
+    Transcoder = 5,
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Nothing => "nothing",
+            Self::Source => "source",
+            Self::Dj => "dj",
+            Self::Relay => "relay",
+            Self::Fallback => "fallback",
+            Self::Transcoder => "transcoder",
+        })
+    }
+}
+
+/// What a mount's listeners hear. Its JSON is for public pages, so it has no login name and no error text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Playing {
+    /// Where the audio comes from.
+    pub kind: Kind,
+    /// The fallback, or the mount that is transcoded.
+    pub name: Option<String>,
+    /// The DJ's login name.
+    #[serde(skip)]
+    pub dj: Option<String>,
+    /// Milliseconds since 1970. Unknown if the change was before this node started and no claim has its time.
+    pub since_ms: Option<u64>,
+    /// Seconds since then.
+    pub for_s: Option<u64>,
+    /// Why, as a phrase without addresses.
+    pub reason: String,
+    /// The error behind the reason, with secrets redacted.
+    #[serde(skip)]
+    pub detail: Option<String>,
+    /// Whether a fallback plays, the relay fails, or the mount is claimed and has no audio.
+    pub impaired: bool,
+    /// The nodes at which a source waits for the mount.
+    pub waiting_sources: Vec<String>,
+}
+
+/// What a mount plays according to this view.
+#[must_use]
+pub fn playing(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> Playing {
+    let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
+    let (kind, label) = programme(view, logs, name);
+    let lacks_programme = matches!(kind, Kind::Nothing | Kind::Fallback);
+    let relay_failure = mount.relay.as_ref().filter(|_| lacks_programme).and_then(|_| relay_failure(view, name));
+    let rejection = || view.refused(name).filter(|_| lacks_programme);
+    let reason = match (kind, origin) {
+        _ if relay_failure.is_some() => RELAY_FAILED.into(),
+        (_, None) if rejection().is_some() => "the last source was rejected".into(),
+        (_, None) => why_unclaimed(view, logs, name, mount),
+        (Kind::Nothing, Some(origin)) => why_no_frames(view, origin, kind_of(mount, origin).0),
+        (Kind::Fallback, Some(origin)) if !origin.reason.is_empty() => origin.reason.clone(),
+        // Earlier versions give no reason.
+        (Kind::Fallback, Some(origin)) if origin.source == DEAD_AIR => "the source is silent".into(),
+        (Kind::Fallback, _) => "no source is sending".into(),
+        (Kind::Source, _) => "the source is connected".into(),
+        (Kind::Dj, _) => "a DJ is connected".into(),
+        (Kind::Relay, _) => "the relay is connected".into(),
+        (Kind::Transcoder, _) if input_kind(view, logs, mount) == Some(Kind::Fallback) => {
+            format!("the mount is transcoded from {label}, which plays its fallback")
+        }
+        (Kind::Transcoder, _) => format!("the mount is transcoded from {label}"),
+    };
+    let own = view.loads.get(&view.me).map(|own| &own.load);
+    let changed_ms = own.and_then(|own| own.playing_changed_ms.get(name).copied());
+    // A source that has waited or stalled was connected before it went on air.
+    let since_ms = match (origin.filter(|_| kind != Kind::Nothing).and_then(|origin| origin.since_ms), changed_ms) {
+        (Some(claimed), Some(changed)) if changed > claimed.saturating_add(NOTICED_WITHIN_MS) => Some(changed),
+        (claimed, changed) => claimed.or(changed),
+    };
+    let is_always_relayed = mount.relay.as_ref().is_some_and(|relay| !relay.on_demand);
+    let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
+    Playing {
+        kind,
+        name: matches!(kind, Kind::Fallback | Kind::Transcoder).then(|| label.to_owned()),
+        dj: (kind == Kind::Dj).then(|| label.to_owned()),
+        since_ms,
+        for_s: since_ms.zip(own).map(|(since_ms, own)| own.clock_ms.saturating_sub(since_ms) / 1_000),
+        reason,
+        detail: relay_failure.or_else(rejection).map(|error| redact::urls_in(error)),
+        impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
+        waiting_sources: waiting.map(|(id, _)| node_label(view, *id)).collect(),
+    }
+}
+
+/// The mounts that are claimed or whose relay has failed, in order, with what they play. Idle mounts cost nothing.
+#[must_use]
+pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &Logs<'_>) -> BTreeMap<&'a MountName, Playing> {
+    let failed = view.loads.values().flat_map(|heard| heard.load.relay_failures.keys());
+    let names = view.catalog.origins.keys().chain(failed);
+    names.filter_map(|name| Some((name, playing(view, logs, name, view.catalog.mounts.get(name)?)))).collect()
+}
+
+/// Why a reachable node last failed to fetch a relayed mount.
+fn relay_failure<'a>(view: &'a ClusterView, name: &MountName) -> Option<&'a String> {
+    let mut reachable = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
+    reachable.find_map(|(_, heard)| heard.load.relay_failures.get(name))
+}
+
+impl Playing {
+    /// Whether the mount's relay fails.
+    #[must_use]
+    pub fn has_failing_relay(&self) -> bool {
+        self.reason == RELAY_FAILED
+    }
+}
+
+/// The kind of the audio that arrives, and the name of its DJ, fallback or input.
+fn programme<'a>(view: &'a ClusterView, logs: &Logs<'_>, name: &MountName) -> (Kind, &'a str) {
+    let has_frames = |epoch| logs.of_mount(name).iter().any(|(_, log)| log.live && log.epoch >= epoch);
+    match (view.catalog.origins.get(name), view.catalog.mounts.get(name)) {
+        (Some(claim), Some(mount)) if has_frames(claim.epoch) => kind_of(mount, &claim.origin),
+        _ => (Kind::Nothing, ""),
+    }
+}
+
+fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
+    if origin.is_fallback() {
+        (Kind::Fallback, &origin.user_agent)
+    } else if origin.is_relay() {
+        (Kind::Relay, "")
+    } else if mount.transcode.as_ref().is_some_and(|transcode| transcode.source.as_str() == origin.source) {
+        (Kind::Transcoder, &origin.source)
+    } else if origin.dj.is_empty() {
+        (Kind::Source, "")
+    } else {
+        (Kind::Dj, &origin.dj)
+    }
+}
+
+/// What the input of a transcoded mount plays.
+fn input_kind(view: &ClusterView, logs: &Logs<'_>, mount: &Mount) -> Option<Kind> {
+    mount.transcode.as_ref().map(|transcode| programme(view, logs, &transcode.source).0)
+}
+
+fn why_no_frames(view: &ClusterView, origin: &Origin, holder: Kind) -> String {
+    let holder = if holder == Kind::Dj { "DJ".into() } else { holder.to_string() };
+    if is_alive(view, origin.node) {
+        format!("the {holder} sends no audio")
+    } else {
+        format!("the {holder}'s node is unreachable")
+    }
+}
+
+fn why_unclaimed(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> String {
+    let has_listeners = || logs.of_mount(name).iter().any(|(_, log)| log.listeners > 0);
+    let why = match (&mount.relay, input_kind(view, logs, mount)) {
+        (Some(relay), _) if relay.on_demand && !has_listeners() => {
+            return "the on-demand relay has no listeners".into();
+        }
+        (Some(_), _) => "the relay is not connected",
+        (None, Some(Kind::Nothing)) => "the transcoder's input has no audio",
+        (None, Some(_)) => "no transcoder is running",
+        (None, None) => "no source is connected",
+    };
+    if mount.fallback.is_empty() { why.into() } else { format!("{why}, and no fallback has started") }
+}
+
+/// When each mount last changed what it plays, in milliseconds since 1970.
+pub type ChangeTimes = Arc<BTreeMap<MountName, u64>>;
+
+/// Records when mounts change what they play. No claim tells when a mount went off air, or when a waiting source took over.
+#[derive(Debug, Default)]
+pub struct ChangeTracker {
+    on_air: BTreeMap<MountName, (Kind, String)>,
+    times: ChangeTimes,
+}
+
+impl ChangeTracker {
+    /// Compares a view with the previous one. A mount's first programme is no change: it may be older than this process.
+    pub fn observe(&mut self, view: &ClusterView, logs: &Logs<'_>, now_ms: u64) -> ChangeTimes {
+        let Self { on_air, times } = self;
+        on_air.retain(|name, (kind, label)| {
+            let is_same = programme(view, logs, name) == (*kind, label.as_str());
+            if !is_same {
+                Arc::make_mut(times).insert(name.clone(), now_ms);
+            }
+            is_same
+        });
+        for name in view.catalog.origins.keys() {
+            let (kind, label) = programme(view, logs, name);
+            if kind != Kind::Nothing && !on_air.contains_key(name) {
+                on_air.insert(name.clone(), (kind, label.to_owned()));
+                Arc::make_mut(times).entry(name.clone()).and_modify(|time| *time = now_ms);
+            }
+        }
+        if times.keys().any(|name| !view.catalog.mounts.contains_key(name)) {
+            Arc::make_mut(times).retain(|name, _| view.catalog.mounts.contains_key(name));
+        }
+        times.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,125 @@
+use autoradio_machine::{Codec, FALLBACK_PRIORITY, RELAY_PRIORITY, Relay, Transcode};
+
+use super::*;
+use crate::example::{Example, name};
+
+/// `/a` has had a source at node 2 for a minute.
+fn on_air() -> Example {
+    let mut it = Example::nodes(3);
+    it.on_air("/a", 2, 7, 9, &[2, 3]);
+    (origin(&mut it).since_ms, it.load(1).clock_ms) = (Some(40_000), 100_000);
+    it
+}
+
+fn origin(it: &mut Example) -> &mut Origin {
+    Arc::make_mut(&mut it.view.catalog.origins.get_mut(&name("/a")).unwrap().origin)
+}
+
+fn fallback(it: &mut Example, reason: &str) {
+    let origin = origin(it);
+    (origin.priority, origin.user_agent, origin.reason) = (FALLBACK_PRIORITY, "file:night".into(), reason.into());
+}
+
+fn relay(it: &mut Example, on_demand: bool) {
+    it.mount("/a").relay = Some(Relay { urls: Vec::new(), on_demand, allow_private: false });
+}
+
+fn of(it: &Example) -> Playing {
+    playing(&it.view, &Logs::of(&it.view), &name("/a"), &it.view.catalog.mounts[&name("/a")])
+}
+
+#[test]
+fn each_state_has_a_kind_and_a_reason() {
+    let states: [fn(&mut Example); 13] = [
+        |_| {},
+        |it| origin(it).dj = "anna".into(),
+        |it| origin(it).priority = RELAY_PRIORITY,
+        |it| fallback(it, "the source stalled"),
+        |it| fallback(it, ""),
+        |it| {
+            it.mount("/a").transcode = Some(Transcode::new(name("/b"), Codec::Aac));
+            origin(it).source = "/b".into();
+        },
+        |it| [2, 3].into_iter().for_each(|node| it.log("/a", node, 7, 9).live = false),
+        |it| (it.heard(2).age_ms, it.log("/a", 3, 7, 9).live) = (9_000, false),
+        |it| it.view.catalog.origins.clear(),
+        |it| {
+            it.view.catalog.origins.clear();
+            relay(it, true);
+        },
+        |it| {
+            it.view.catalog.origins.clear();
+            it.mount("/a").transcode = Some(Transcode::new(name("/b"), Codec::Aac));
+        },
+        |it| {
+            it.view.catalog.origins.clear();
+            it.load(3).refused.insert(name("/a"), "it is text".into());
+        },
+        // Frames of the previous source are not the new holder's.
+        |it| it.view.catalog.origins.get_mut(&name("/a")).unwrap().epoch = 8,
+    ];
+    let lines = states.map(|change| {
+        let mut it = on_air();
+        change(&mut it);
+        let Playing { kind, name, dj, for_s, reason, impaired, .. } = of(&it);
+        format!("{kind} {:?} {for_s:?} {impaired}: {reason}", name.or(dj).unwrap_or_default())
+    });
+    insta::assert_snapshot!(lines.join("\n"), @r#"
+    source "" Some(60) false: the source is connected
+    dj "anna" Some(60) false: a DJ is connected
+    relay "" Some(60) false: the relay is connected
+    fallback "file:night" Some(60) true: the source stalled
+    fallback "file:night" Some(60) true: no source is sending
+    transcoder "/b" Some(60) false: the mount is transcoded from /b
+    nothing "" None true: the source sends no audio
+    nothing "" None true: the source's node is unreachable
+    nothing "" None false: no source is connected
+    nothing "" None false: the on-demand relay has no listeners
+    nothing "" None false: the transcoder's input has no audio
+    nothing "" None false: the last source was rejected
+    nothing "" None true: the source sends no audio
+    "#);
+}
+
+#[test]
+fn relay_failure_at_another_node_is_shown_but_not_in_public() {
+    let mut it = on_air();
+    relay(&mut it, false);
+    it.load(3).relay_failures.insert(name("/a"), "http://u:pw@up.test/x?key=k: the server answers 404".into());
+    assert!(!of(&it).impaired, "a source has taken over from the relay");
+    fallback(&mut it, "no source has connected");
+    let found = of(&it);
+    assert!(found.has_failing_relay() && found.kind == Kind::Fallback);
+    assert!(found.detail.as_ref().is_some_and(|it| it.ends_with("404") && !it.contains("pw") && !it.contains("key")));
+    assert!(!serde_json::to_string(&found).unwrap().contains("up.test"));
+    it.view.catalog.origins.clear();
+    assert!(of_active_mounts(&it.view, &Logs::of(&it.view))[&name("/a")].impaired);
+}
+
+#[test]
+fn waiting_sources_are_listed_and_a_djs_login_is_not_public() {
+    let mut it = on_air();
+    origin(&mut it).dj = "anna".into();
+    it.log("/a", 3, 7, 9).has_waiting_source = true;
+    assert_eq!(of(&it).waiting_sources, ["host3"]);
+    assert!(!serde_json::to_string(&of(&it)).unwrap().contains("anna"));
+}
+
+#[test]
+fn time_counts_from_the_last_change_of_programme() {
+    let (mut it, mut tracker) = (on_air(), ChangeTracker::default());
+    let mut since = |it: &mut Example, now_ms| {
+        it.load(1).playing_changed_ms = tracker.observe(&it.view, &Logs::of(&it.view), now_ms);
+        of(it).since_ms
+    };
+    assert_eq!(since(&mut it, 100_000), Some(40_000));
+    let claims = std::mem::take(&mut it.view.catalog.origins);
+    assert_eq!([since(&mut it, 101_000), since(&mut it, 102_000)], [Some(101_000); 2]);
+    it.view.catalog.origins = claims;
+    assert_eq!(since(&mut it, 110_000), Some(110_000), "the source was connected long before");
+    fallback(&mut it, "the source stalled");
+    origin(&mut it).since_ms = Some(119_000);
+    assert_eq!(since(&mut it, 120_000), Some(119_000));
+    it.view.catalog.mounts.clear();
+    assert!(tracker.observe(&it.view, &Logs::of(&it.view), 130_000).is_empty());
+}

@@ -1,0 +1,79 @@
+//! What status views show of a mount, and what a node does without a majority.
+
+use autoradio_proto::admin::{GetMountRequest, Playing, RelaySettings};
+use tokio::net::TcpListener;
+
+use super::{sender::frames, *};
+
+async fn get(context: &Context, target: &str) -> String {
+    ask(context, &format!("GET {target} HTTP/1.0\r\n\r\n")).await
+}
+
+async fn playing_when(context: &Context, mount: &str, is_wanted: impl Fn(&Playing) -> bool) -> Playing {
+    let show = async || admin(context).await.get_mount(GetMountRequest { name: mount.into() }).await.ok();
+    eventually("the mount plays that", async || show().await?.into_inner().playing.filter(&is_wanted)).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_shows_why_a_relay_fails_and_public_pages_hide_its_address() {
+    let cluster = Cluster::start(2).await;
+    let station = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let urls = vec![format!("http://{}/upstream?key=secret", station.local_addr().unwrap())];
+    let station = tokio::spawn(async move {
+        while let Ok((mut stream, _)) = station.accept().await {
+            head_of(&mut stream).await;
+            let _closed = stream.write_all(b"HTTP/1.0 404 Not Found\r\n\r\n").await;
+        }
+    });
+    let relay = Some(RelaySettings { urls, on_demand: false, allow_private: true });
+    let mounted = create(cluster.context(0), "/a", MountSettings { relay, ..Default::default() }).await;
+    for context in cluster.running() {
+        let playing = playing_when(context, "/a", |playing| playing.detail.contains("404")).await;
+        assert!(playing.impaired && playing.kind == "nothing" && !playing.detail.contains("secret"), "{playing:?}");
+        page_says(context, &mounted, "/status.json", "all relay URLs failed").await;
+        page_says(context, &mounted, "/metrics", "autoradio_relays_failing 1").await;
+        assert!(!get(context, "/status.json").await.contains("upstream"));
+    }
+    station.abort();
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_majority_and_audio_turns_listeners_away_until_either_returns() {
+    let mut cluster = Cluster::start(2).await;
+    let settings = MountSettings { hold_ms: Some(600_000), ..Default::default() };
+    let mounted = create(cluster.context(0), "/live", settings).await;
+    create(cluster.context(0), "/idle", MountSettings::default()).await;
+    let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
+    sender.write_all(&frames(0..470)).await.unwrap();
+    assert!(get(cluster.context(0), "/live.m3u8").await.contains(" 200 "));
+    let (mut held, _) = listener(cluster.context(0), "/live", "").await;
+    cluster.stop(1).await;
+
+    let survivor = cluster.context(0);
+    timeout(LIMIT, held.read_to_end(&mut Vec::new())).await.expect("the listener is released").unwrap();
+    for target in ["/live", "/live.m3u8", "/live.m3u", "/live?after=now", "/_stream/live"] {
+        let answer = get(survivor, target).await;
+        assert!(answer.contains(" 503 ") && answer.contains("no audio for /live"), "{target}: {answer}");
+    }
+    assert!(get(survivor, "/idle").await.contains(" 404 "));
+    page_says(survivor, &mounted, "/healthz", "no majority, and no audio for /live\n").await;
+    assert!(playing_when(survivor, "/live", |playing| playing.kind == "nothing").await.since_ms.is_some());
+
+    cluster.restart(1).await;
+    page_says(cluster.context(0), &mounted, "/healthz", " 200 ").await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_restarts_alone_becomes_ready() {
+    let mut cluster = Cluster::start(2).await;
+    let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
+    cluster.stop(1).await;
+    cluster.stop(0).await;
+    cluster.restart(0).await;
+    page_says(cluster.context(0), &mounted, "/healthz", " 200 ").await;
+    page_says(cluster.context(0), &mounted, "/status.json", "configuration changes need both nodes").await;
+    assert_eq!(playing_when(cluster.context(0), "/live", |_| true).await.reason, "no source is connected");
+    cluster.shutdown().await;
+}
