@@ -12,11 +12,11 @@ use crate::{
 mod tests;
 
 /// A header without its checksum.
-const HEADER_BYTES: usize = 7;
+pub(crate) const HEADER_BYTES: usize = 7;
 const CHECKSUM_BYTES: usize = 2;
-const BLOCK_SAMPLES: u32 = 1024;
+pub(crate) const BLOCK_SAMPLES: u32 = 1024;
 /// By the header's index; 13 and 14 are reserved, 15 is forbidden.
-const RATES_HZ: [u32; 13] =
+pub(crate) const RATES_HZ: [u32; 13] =
     [96_000, 88_200, 64_000, 48_000, 44_100, 32_000, 24_000, 22_050, 16_000, 12_000, 11_025, 8_000, 7_350];
 /// Channels by the header's configuration; for 0 the stream itself says, deeper than is looked here.
 const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];

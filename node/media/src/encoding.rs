@@ -9,6 +9,8 @@ use crate::Format;
 const USUAL_KBIT_PER_S: u64 = 128;
 /// What is measured while a source is silent, or has just begun, says little.
 const KBIT_PER_S: (u64, u64) = (32, 320);
+/// Below this, encoders of surround sound refuse to start or sound bad.
+const CHANNEL_KBIT_PER_S_MIN: u64 = 16;
 
 /// One way to encode.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,27 +56,56 @@ impl Encoding {
             more => more.parse().ok()?,
         };
         let (container, codec) = kind.split_once(' ').unwrap_or((kind, kind));
-        // In short pieces: a fallback ends between two of them.
-        let (content_type, muxer) = match container {
-            "mp3" => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
-            "mp2" => ("audio/mpeg", "-f mp2"),
-            "aac" => ("audio/aac", "-f adts"),
-            "ogg" => ("application/ogg", "-page_duration 200000 -f ogg"),
-            "webm" => ("audio/webm", "-cluster_time_limit 500 -live 1 -f webm"),
-            "flac" => ("audio/flac", "-f flac"),
+        // Short pages and clusters, because a fallback can end only between two of them.
+        let (content_type, muxer) = match (container, codec) {
+            ("mp3", _) => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
+            ("mp1" | "mp2", _) => ("audio/mpeg", "-f mp2"),
+            ("aac", _) => ("audio/aac", "-f adts"),
+            ("ogg", _) => ("application/ogg", "-page_duration 200000 -f ogg"),
+            ("webm", "opus" | "vorbis") => ("audio/webm", "-cluster_time_limit 500 -live 1 -f webm"),
+            ("webm", _) => ("audio/x-matroska", "-cluster_time_limit 500 -live 1 -f matroska"),
+            ("flac", _) => ("audio/flac", "-f flac"),
             _ => return None,
         };
+        let kbit_per_s = kbit_per_s.max(CHANNEL_KBIT_PER_S_MIN * u64::from(channels));
         let encoders = match codec {
-            "mp3" => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
-            "mp2" | "aac" => vec![format!("{codec} -b:a {kbit_per_s}k")],
-            "opus" => vec![format!("libopus -b:a {}k", kbit_per_s.clamp(64, 256))],
+            "mp3" | "mpeg/l3" => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
+            // ffmpeg has no encoder for layer I. Layer II allows only certain bit rates, and 128 kbit/s at every sample rate.
+            "mp1" | "mp2" | "mpeg/l2" => [kbit_per_s, USUAL_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into(),
+            "aac" | "ac3" | "eac3" => vec![format!("{codec} -b:a {kbit_per_s}k")],
+            "opus" => opus(kbit_per_s),
             "vorbis" => vorbis(header),
             "flac" => flac(header),
+            "speex" => vec![speex(header)],
             _ => return None,
         };
-        let options = |encoder| format!("-ar {rate_hz} -ac {channels} -c:a {encoder} {muxer}");
+        // Opus always decodes at 48 kHz. WebM states the rate of the encoder's input, which libopus may not accept.
+        let rate_hz = if codec == "opus" { 48_000 } else { rate_hz };
+        let mut filters = format!("aformat=sample_rates={rate_hz}:channel_layouts={}", layout(codec, channels)?);
+        if codec == "flac" {
+            // Only the last frame of a stream may be short, and a file is played in a loop.
+            filters += &format!(",asetnsamples={}", flac_block(header));
+        }
+        let options = |encoder| format!("-af {filters} -c:a {encoder} {muxer}");
         Some(encoders.into_iter().map(|encoder| Self { content_type, options: options(encoder) }).collect())
     }
+}
+
+/// The codec's standard layout for a number of channels. ffmpeg's default layouts for three and four are not among them.
+fn layout(codec: &str, channels: u8) -> Option<&'static str> {
+    let four = if codec == "aac" { "4.0" } else { "quad" };
+    ["mono", "stereo", "3.0", four, "5.0", "5.1", "6.1", "7.1"].get(usize::from(channels).checked_sub(1)?).copied()
+}
+
+/// With the usual channel mapping, then with the two others that `OpusHead` can state (RFC 7845 §5.1.1).
+fn opus(kbit_per_s: u64) -> Vec<String> {
+    [-1, 1, 255].map(|family| format!("libopus -b:a {}k -mapping_family {family}", kbit_per_s.clamp(64, 256))).into()
+}
+
+/// With the stream's number of frames in a packet, up to ffmpeg's limit.
+fn speex(header: &[u8]) -> String {
+    let frames = field(header, b"Speex   ", 64).map_or(1, u32::from_le_bytes);
+    format!("libspeex -frames_per_packet {}", frames.clamp(1, 8))
 }
 
 /// So many bytes that stand `at` bytes after the start of a mark.
@@ -95,8 +126,12 @@ fn vorbis(header: &[u8]) -> Vec<String> {
 
 /// With the stream's block size (RFC 9639 §8.2), in 16 bits and in 24.
 fn flac(header: &[u8]) -> Vec<String> {
-    let block = field(header, b"fLaC", 10).map_or(4_096, u16::from_be_bytes);
+    let block = flac_block(header);
     ["s16", "s32"].map(|samples| format!("flac -frame_size {block} -sample_fmt {samples}")).into()
+}
+
+fn flac_block(header: &[u8]) -> u16 {
+    field(header, b"fLaC", 10).map_or(4_096, u16::from_be_bytes)
 }
 
 #[cfg(test)]
@@ -106,8 +141,11 @@ mod tests {
     #[test]
     fn nothing_of_a_stream_but_numbers_becomes_an_option() {
         let first = |described| Encoding::all(described, &[], 64).map(|all| all[0].options.clone());
-        assert_eq!(first("aac 22050 Hz mono").unwrap(), "-ar 22050 -ac 1 -c:a aac -b:a 64k -f adts");
-        for other in ["", "webm -i 48000 Hz mono", "webm vp8 4x4 + opus 48000 Hz mono", "ogg speex 8000 Hz mono"] {
+        assert_eq!(
+            first("aac 22050 Hz mono").unwrap(),
+            "-af aformat=sample_rates=22050:channel_layouts=mono -c:a aac -b:a 64k -f adts"
+        );
+        for other in ["", "webm -i 48000 Hz mono", "webm vp8 4x4 + opus 48000 Hz mono", "ogg flac 8000 Hz 9 channels"] {
             assert_eq!(first(other), None, "{other}");
         }
     }

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind, ogg::title_of, sync::channels_name};
 
-pub(crate) use frame::subframes;
-use frame::{CRC_16, FrameHeader, HEADER_BYTES_MAX};
+pub(crate) use frame::{CRC_8, CRC_16, subframes};
+use frame::{FrameHeader, HEADER_BYTES_MAX};
 pub(crate) use splice::FlacSplice;
 
 /// What a stream begins with.

@@ -10,6 +10,8 @@ mod demux;
 mod detect;
 mod encoding;
 mod error;
+#[cfg(test)]
+mod fallback_tests;
 mod flac;
 mod format_change;
 mod frame;

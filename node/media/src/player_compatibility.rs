@@ -6,6 +6,8 @@ use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, w
 
 /// Frames that are looked at: enough to be in sync.
 const FRAMES: usize = 4;
+/// How much of a MIME type is shown: the source chose it.
+const NAME_CHARS_MAX: usize = 64;
 
 /// What a decoder was set up with that hears a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,11 +51,6 @@ impl Format {
                 let codecs = streams(header).into_iter().map(|stream| stream.codec.describe());
                 format!("ogg {}", codecs.filter(|codec| !codec.is_empty()).collect::<Vec<_>>().join(" + "))
             }
-            Container::Flac => {
-                let mut parser = Parser::new(&self.content_type);
-                parser.push(header);
-                parser.describe()
-            }
             Container::WebM => Setup::of_header(header).map(|setup| setup.describe()).unwrap_or_default(),
             _ => {
                 let mut parser = Parser::new(&self.content_type);
@@ -61,6 +58,16 @@ impl Format {
                 parser.describe()
             }
         }
+    }
+
+    /// [`Format::describe`], or the MIME type of a stream that is not parsed. For messages.
+    #[must_use]
+    pub fn name(&self) -> String {
+        let described = self.describe();
+        if !described.is_empty() {
+            return described;
+        }
+        self.content_type.chars().take_while(|c| c.is_ascii_graphic() && *c != ';').take(NAME_CHARS_MAX).collect()
     }
 
     pub(crate) fn header(&self) -> Option<&[u8]> {

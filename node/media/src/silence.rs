@@ -1,93 +1,78 @@
-//! Silence in a stream's own codec, made without an encoder: frames that say that nothing is there.
+//! Silence in a stream's own codec, made without an encoder.
+//!
+//! Silent frames are padded to about the stream's bit rate. Players and Icecast buffer by bytes, so frames of a few bytes would
+//! make them wait for tens of seconds, or start that far in the past.
 
+mod aac;
+mod bits;
 mod ogg;
+mod packet;
 #[cfg(test)]
 mod tests;
+mod webm;
 
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
 use crate::{Container, Cut, FrameKind, MountLog};
 
 use ogg::OggSilence;
+use packet::{BitRate, Packet};
+use webm::WebmSilence;
 
-/// Silence that goes on where a log ends.
+/// Where `STREAMINFO` starts in a native FLAC header.
+const FLAC_AT_STREAMINFO: usize = 8;
+
+/// Silence that continues a log.
 #[derive(Debug)]
-pub struct Silence(Kind);
+pub struct Silence {
+    /// The log's header, until it has been returned.
+    header: Option<Bytes>,
+    frames: Frames,
+}
 
 #[derive(Debug)]
-enum Kind {
-    /// Each frame is the same.
-    Same(Cut),
+enum Frames {
+    /// Every frame is the same.
+    Same(Packet),
     Ogg(Box<OggSilence>),
+    Webm(Box<WebmSilence>),
 }
 
 impl Silence {
-    /// Silence for who hears this log; `None` where it is empty, or of a codec whose silence is not known here.
+    /// Silence in the format of the log's newest frame. `None` if the log is empty, has video, or has an unsupported codec.
     #[must_use]
     pub fn after(log: &MountLog) -> Option<Self> {
         let newest = log.newest()?;
-        let container = Container::of_mime(&log.epoch_start(newest.epoch)?.content_type);
-        if container == Container::Ogg {
-            return OggSilence::after(&log.header_for(newest)?.data).map(|ogg| Self(Kind::Ogg(Box::new(ogg))));
-        }
-        let last = log.frames().rfind(|frame| frame.kind == FrameKind::Join)?;
-        let data = match container {
-            Container::Mp3 => mp3(&last.data),
-            Container::Adts => adts(&last.data),
-            Container::Ogg | Container::WebM | Container::Flac | Container::Bytes => None,
-        }?;
-        Some(Self(Kind::Same(Cut { kind: FrameKind::Join, duration_us: last.duration_us, data })))
+        let rate = BitRate::for_stream(log.bitrate_bits_per_s());
+        let header = || Some(log.header_for(newest)?.data);
+        let mut recent = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).map(|frame| &frame.data);
+        let (header, frames) = match Container::of_mime(&log.epoch_start(newest.epoch)?.content_type) {
+            Container::Mp3 => (None, Frames::Same(packet::mpeg(recent.next()?)?)),
+            Container::Adts => (None, Frames::Same(aac::adts(recent, rate)?)),
+            Container::Flac => (header(), Frames::Same(packet::flac(header()?.get(FLAC_AT_STREAMINFO..)?, rate)?)),
+            Container::Ogg => (header(), Frames::Ogg(Box::new(OggSilence::after(&header()?, rate)?))),
+            Container::WebM => (header(), Frames::Webm(Box::new(WebmSilence::after(&header()?, recent.next(), rate)?))),
+            Container::Bytes => return None,
+        };
+        Some(Self { header, frames })
     }
 
-    /// The next frames: so long at least, headers first.
+    /// The next frames, which play for at least `least`. The header comes first.
     pub fn next(&mut self, least: Duration) -> Vec<Cut> {
         let (mut cuts, mut us) = (Vec::new(), 0);
         while us < least.as_micros() {
-            let cut = match &mut self.0 {
-                Kind::Same(cut) => cut.clone(),
-                Kind::Ogg(ogg) => ogg.next(),
+            let cut = match (self.header.take(), &mut self.frames) {
+                (Some(data), _) => Cut { kind: FrameKind::Header, duration_us: 0, data },
+                (None, Frames::Same(packet)) => packet.cut(),
+                (None, Frames::Ogg(ogg)) => ogg.next(),
+                (None, Frames::Webm(webm)) => webm.next(),
             };
-            // A frame of no length is a header, or would never end this.
+            // Frames without a duration must not make this loop endless.
             us += u128::from(cut.duration_us).max(1);
             cuts.push(cut);
         }
         cuts
     }
-}
-
-/// An MPEG audio frame like this one whose side information says that nothing follows (ISO 11172-3 §2.4.1.7). Layer III only:
-/// in the others no bits are allocated, which reads the same.
-fn mp3(frame: &Bytes) -> Option<Bytes> {
-    let head = frame.first_chunk::<4>()?;
-    let mut silent = BytesMut::zeroed(frame.len());
-    silent.get_mut(..4)?.copy_from_slice(head);
-    // Without a checksum.
-    *silent.get_mut(1)? |= 1;
-    Some(silent.freeze())
-}
-
-/// Raw data blocks of AAC-LC in which no spectral value is sent (ISO 14496-3 §4.4.2.1): one channel, and a pair.
-const AAC_MONO: &[u8] = &[0x00, 0xc8, 0x00, 0x80, 0x23, 0x80];
-const AAC_STEREO: &[u8] = &[0x21, 0x00, 0x49, 0x90, 0x02, 0x19, 0x00, 0x23, 0x80];
-const ADTS_BYTES: usize = 7;
-
-/// An ADTS frame with the rate and the channels of this one.
-fn adts(frame: &Bytes) -> Option<Bytes> {
-    let mut head = *frame.first_chunk::<ADTS_BYTES>()?;
-    let block = match (head[2] & 1) << 2 | head[3] >> 6 {
-        1 => AAC_MONO,
-        2 => AAC_STEREO,
-        _ => return None,
-    };
-    let len = u16::try_from(ADTS_BYTES + block.len()).ok()?;
-    let [high, low] = len.to_be_bytes();
-    // No checksum; 13 bits of length; one block.
-    head[1] |= 1;
-    head[3] = head[3] & 0xfc | high >> 3 & 3;
-    head[4] = high << 5 | low >> 3;
-    head[5] = low << 5 | head[5] & 0x1f;
-    head[6] &= 0xfc;
-    Some([&head[..], block].concat().into())
 }

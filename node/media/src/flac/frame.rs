@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use crc::{CRC_8_SMBUS, CRC_16_UMTS, Crc};
 
-static CRC_8: Crc<u8> = Crc::<u8>::new(&CRC_8_SMBUS);
-pub(super) static CRC_16: Crc<u16> = Crc::<u16>::new(&CRC_16_UMTS);
+pub(crate) static CRC_8: Crc<u8> = Crc::<u8>::new(&CRC_8_SMBUS);
+pub(crate) static CRC_16: Crc<u16> = Crc::<u16>::new(&CRC_16_UMTS);
 
 /// The longest header.
 pub(super) const HEADER_BYTES_MAX: usize = 16;

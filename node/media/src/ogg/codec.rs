@@ -144,7 +144,14 @@ impl Codec {
                 *info.get_mut(13)? &= 0xf0;
                 Some(info)
             }
-            Self::Speex { .. } => Some(first.clone()),
+            Self::Speex { .. } => {
+                // The encoder's version, the bit rate and the VBR flag do not change how packets are decoded.
+                let mut head = first.clone();
+                for ignored in [8..28, 52..56, 60..64] {
+                    head.get_mut(ignored)?.fill(0);
+                }
+                Some(head)
+            }
             Self::Skeleton | Self::Unknown => None,
         }
     }

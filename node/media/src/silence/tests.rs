@@ -1,4 +1,4 @@
-//! What the frames say; that decoders take them is shown on the testbed.
+//! Checks the frames themselves. `fallback_tests.rs` decodes them with ffmpeg.
 
 use super::*;
 use crate::{
@@ -27,14 +27,18 @@ fn mp3_frames(count: usize) -> Bytes {
 fn frames_are_those_of_the_same_stream() {
     for (content_type, data) in [
         ("audio/mpeg", mp3_frames(4)),
+        // Layer I, and ADTS frames with two blocks each.
+        ("audio/mpeg", [&[0xff, 0xff, 0x44, 0x00][..], &[0x55; 124]].concat().repeat(4).into()),
+        ("audio/aac", [&[0xff, 0xf1, 0x50, 0x80, 0x02, 0x1f, 0xfd][..], &[0x55; 9]].concat().repeat(4).into()),
         ("audio/aac", [&[0xff, 0xf1, 0x50, 0x80, 0x02, 0x1f, 0xfc][..], &[0x55; 9]].concat().repeat(4).into()),
     ] {
         let log = log(content_type, &data);
         let cuts = Silence::after(&log).unwrap().next(Duration::from_millis(500));
         let heard: Bytes = cuts.iter().flat_map(|cut| cut.data.to_vec()).collect::<Vec<_>>().into();
         let mut parser = Parser::new(content_type);
-        let again = parser.push(&heard).len() + parser.finish().len();
-        assert_eq!((again, parser.skipped_bytes()), (cuts.len(), 0), "{content_type}");
+        let again = [parser.push(&heard), parser.finish()].concat();
+        assert_eq!((again.len(), parser.skipped_bytes()), (cuts.len(), 0), "{content_type}");
+        assert!(again[0].duration_us.abs_diff(cuts[0].duration_us) <= 1, "{content_type}");
         let mut own = Parser::new(content_type);
         own.push(&data);
         assert_eq!(parser.describe(), own.describe());

@@ -39,6 +39,19 @@ impl Block {
         Some(Self { data: whole.to_vec(), time_at, track, time: cluster_time + i64::from(relative), key })
     }
 
+    /// A SimpleBlock at time 0 with one audio packet. `None` if the track's number needs more than one byte.
+    pub(crate) fn simple(track: u64, packet: &[u8]) -> Option<Self> {
+        let number = u8::try_from(track).ok().filter(|number| *number < 0x7f)?;
+        let mut data = Vec::new();
+        ebml::put(&mut data, id::SIMPLE_BLOCK, &[&[0x80 | number, 0, 0, FLAG_KEY], packet].concat());
+        Some(Self { time_at: data.len() - packet.len() - 3, data, track, time: 0, key: true })
+    }
+
+    /// A copy that plays at another time.
+    pub(crate) fn at(&self, time: i64) -> Self {
+        Self { data: self.data.clone(), time, ..*self }
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.data.len()
     }

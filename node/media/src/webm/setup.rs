@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::ebml::{self, id};
+use crate::ogg::Codec;
 
 /// Nanoseconds of a time code's unit where the header does not say (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
@@ -24,7 +25,7 @@ pub(crate) struct Setup {
 }
 
 /// A TrackEntry (RFC 9559 §5.1.4.1).
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Track {
     number: u64,
     kind: u64,
@@ -92,7 +93,7 @@ impl Setup {
     pub(crate) fn only_track(&self) -> Option<(u64, &str, [&[u8]; 2])> {
         let [track] = &self.tracks[..] else { return None };
         let private: [&[u8]; 2] = match &track.private {
-            Private::None => return None,
+            Private::None => [&[], &[]],
             Private::Whole(whole) => [whole, &[]],
             Private::Vorbis { identification, setup } => [identification, setup],
         };
@@ -130,7 +131,26 @@ impl Setup {
     }
 }
 
+impl PartialEq for Track {
+    /// As in Ogg, the delay and the input sample rate of Opus do not count: they differ between encoders, and do not change how
+    /// packets are decoded.
+    fn eq(&self, other: &Self) -> bool {
+        let decodes_alike = match (self.opus_setup(), other.opus_setup()) {
+            (Some(one), Some(another)) => one == another,
+            _ => (&self.private, self.delay_ns, &self.audio) == (&other.private, other.delay_ns, &other.audio),
+        };
+        decodes_alike
+            && (self.number, self.kind, &self.codec) == (other.number, other.kind, &other.codec)
+            && (&self.encodings, &self.video) == (&other.encodings, &other.video)
+    }
+}
+
 impl Track {
+    fn opus_setup(&self) -> Option<Vec<u8>> {
+        let ("A_OPUS", Private::Whole(head)) = (self.codec.as_str(), &self.private) else { return None };
+        Codec::of(head).setup(std::slice::from_ref(head))
+    }
+
     fn new(entry: &[u8]) -> Self {
         let mut track = Self::default();
         let mut private: &[u8] = &[];

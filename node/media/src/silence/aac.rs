@@ -1,0 +1,118 @@
+//! Silent AAC for any channel layout (ISO 14496-3 §4.4.2.1). A decoder that was set up for HE-AAC upsamples these frames.
+
+use bytes::Bytes;
+
+use super::{
+    bits::{BitReader, BitWriter},
+    packet::{BitRate, Packet},
+};
+use crate::{
+    adts::{Adts, BLOCK_SAMPLES, HEADER_BYTES, RATES_HZ},
+    sync::{Codec as _, Found},
+};
+
+/// The ids of syntactic elements.
+const SINGLE: u32 = 0;
+const PAIR: u32 = 1;
+const LFE: u32 = 3;
+const PROGRAM_CONFIG: u32 = 5;
+const FILL: u32 = 6;
+const END: u32 = 7;
+/// A decoder's input buffer holds 768 bytes for each channel.
+const PADDED_BYTES_MAX: usize = 700;
+/// The largest payload of a fill element whose length needs no escape.
+const FILL_BYTES: u32 = 14;
+
+/// An element's id and instance tag.
+type Element = (u32, u32);
+
+/// An ADTS frame like the first of `recent`, which are the stream's frames from the newest backwards.
+pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -> Option<Packet> {
+    let mut recent = recent.peekable();
+    let last = *recent.peek()?;
+    let Found::Header(header) = Adts::header(last) else { return None };
+    let mut head = *last.first_chunk::<HEADER_BYTES>()?;
+    let (config, elements) = match (head[2] & 1) << 2 | head[3] >> 6 {
+        0 => recent
+            .take_while(|frame| matches!(Adts::header(frame), Found::Header(other) if other.key == header.key))
+            // A checksum follows the header unless the protection bit is set.
+            .find_map(|frame| program_config(frame.get(HEADER_BYTES + if frame[1] & 1 == 0 { 2 } else { 0 }..)?))?,
+        layout => (&[][..], standard_elements(layout.into())?),
+    };
+    let bytes = rate.bytes(BLOCK_SAMPLES, header.rate_hz).saturating_sub(HEADER_BYTES + config.len());
+    let block = [config, &raw_block(&elements, bytes)].concat();
+    let [high, low] = u16::try_from(HEADER_BYTES + block.len()).ok()?.to_be_bytes();
+    // No checksum; 13 bits of length; one block.
+    head[1] |= 1;
+    head[3] = head[3] & 0xfc | high >> 3 & 3;
+    head[4] = high << 5 | low >> 3;
+    head[5] = low << 5 | head[5] & 0x1f;
+    head[6] &= 0xfc;
+    Packet::new([&head[..], &block].concat(), BLOCK_SAMPLES, header.rate_hz)
+}
+
+/// A raw block for a stream with this `AudioSpecificConfig`.
+pub(super) fn raw(config: &[u8], rate: BitRate) -> Option<Packet> {
+    let mut bits = BitReader::new(config);
+    // Main, LC, LTP, HE-AAC and HE-AAC v2. The rate is that of the core codec.
+    bits.take(5).filter(|object_type| matches!(object_type, 1 | 2 | 4 | 5 | 29))?;
+    let rate_hz = *RATES_HZ.get(bits.take(4)? as usize)?;
+    let elements = standard_elements(bits.take(4)?)?;
+    Packet::new(raw_block(&elements, rate.bytes(BLOCK_SAMPLES, rate_hz)), BLOCK_SAMPLES, rate_hz)
+}
+
+/// The elements of a channel configuration (table 1.19).
+fn standard_elements(layout: u32) -> Option<Vec<Element>> {
+    Some(match layout {
+        1 => vec![(SINGLE, 0)],
+        2 => vec![(PAIR, 0)],
+        3 => vec![(SINGLE, 0), (PAIR, 0)],
+        4 => vec![(SINGLE, 0), (PAIR, 0), (SINGLE, 1)],
+        5 => vec![(SINGLE, 0), (PAIR, 0), (PAIR, 1)],
+        6 => vec![(SINGLE, 0), (PAIR, 0), (PAIR, 1), (LFE, 0)],
+        7 => vec![(SINGLE, 0), (PAIR, 0), (PAIR, 1), (PAIR, 2), (LFE, 0)],
+        _ => return None,
+    })
+}
+
+/// The program config element at the start of a raw block (§4.4.1.1), and the channel elements that it lists.
+fn program_config(block: &[u8]) -> Option<(&[u8], Vec<Element>)> {
+    let mut bits = BitReader::new(block);
+    bits.take(3).filter(|id| *id == PROGRAM_CONFIG)?;
+    bits.take(10)?;
+    let channels = bits.take(4)? + bits.take(4)? + bits.take(4)?;
+    let (lfes, data, couplings) = (bits.take(2)?, bits.take(3)?, bits.take(4)?);
+    for mixdown_width in [4, 4, 3] {
+        let is_present = bits.take(1)?;
+        bits.take(is_present * mixdown_width)?;
+    }
+    let mut elements = Vec::new();
+    for _ in 0..channels {
+        elements.push((if bits.take(1)? == 1 { PAIR } else { SINGLE }, bits.take(4)?));
+    }
+    for _ in 0..lfes {
+        elements.push((LFE, bits.take(4)?));
+    }
+    bits.take(4 * data + 5 * couplings)?;
+    // A comment follows at the next byte boundary, with its length first.
+    let comment_at = bits.position_bytes();
+    Some((block.get(..comment_at + 1 + usize::from(*block.get(comment_at)?))?, elements))
+}
+
+/// These elements without any spectral band, padded to about `bytes`.
+fn raw_block(elements: &[Element], bytes: usize) -> Vec<u8> {
+    let mut bits = BitWriter::default();
+    for &(id, tag) in elements {
+        // The channels of a pair share no window.
+        bits.put(3, id).put(4, tag).put((id == PAIR).into(), 0);
+        for _ in 0..if id == PAIR { 2 } else { 1 } {
+            // The global gain, a long window without bands, and no tools.
+            bits.put(8, 100).put(11, 0).put(3, 0);
+        }
+    }
+    while bits.len_bytes() + FILL_BYTES as usize / 2 < bytes.min(PADDED_BYTES_MAX) {
+        bits.put(3, FILL).put(4, FILL_BYTES).put(8 * FILL_BYTES, 0);
+    }
+    bits.put(3, END);
+    bits.finish()
+}
