@@ -6,8 +6,10 @@ mod feed;
 mod playlist;
 mod reconciler;
 mod render;
+mod render_slots;
 mod rendition_formats;
 mod renditions;
+mod silence_check;
 mod stand_in;
 mod vacancy;
 
@@ -19,7 +21,10 @@ pub(crate) fn start(claims: Claims) {
     let lasting = claims.context().lasting.clone();
     lasting.keep("the keeper of fallbacks' files", claims.context().clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(async { tokio::join!(renditions::keep(ctx), renditions::sweep(ctx)) }).await;
+            stop.run_until_cancelled(async {
+                tokio::join!(renditions::keep(ctx), renditions::sweep(ctx), silence_check::watch(ctx))
+            })
+            .await;
         })
     });
     lasting.keep("the keeper of fallbacks", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));

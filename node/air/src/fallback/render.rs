@@ -12,6 +12,7 @@ use tokio::{
     time::timeout,
 };
 
+use super::{render_slots::RenderSlots, renditions::is_stored};
 use crate::{child::Ffmpeg, context::Context};
 
 /// How long one run of ffmpeg may take: an hour of sound takes a minute or two.
@@ -30,25 +31,71 @@ pub(super) struct Wanted {
     pub(super) bitrate_bits_per_s: u64,
 }
 
+/// The format of a rendition that was stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rendered {
+    InWantedFormat,
+    /// ffmpeg cannot match the mount's format. The file still plays, but not every player can follow.
+    InOtherFormat,
+}
+
+impl Wanted {
+    /// Whether a rendition that is made for this also satisfies `newer`.
+    pub(super) fn serves(&self, newer: &Self) -> bool {
+        self.file == newer.file && (newer.format.is_none() || fits(newer.format.as_ref(), self.format.as_ref()))
+    }
+
+    /// What `radioctl status` shows after an attempt with this result.
+    pub(super) fn problem(&self, result: Result<Rendered, String>) -> Option<String> {
+        let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
+        let why = match result {
+            Ok(Rendered::InWantedFormat) => return None,
+            Ok(Rendered::InOtherFormat) => format!(
+                "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot follow are \
+                 disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
+                self.mount
+            ),
+            Err(why) => why,
+        };
+        Some(format!("the fallback file:{} cannot play on {}{format}: {why}", self.name, self.mount))
+    }
+}
+
 /// Whether a player that decodes `format` can continue with a file, whose format is `own`.
 pub(super) fn fits(format: Option<&Format>, own: Option<&Format>) -> bool {
     own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(own)))
 }
 
-/// Makes and stores it.
+/// Makes and stores a rendition.
 ///
 /// # Errors
-/// Why there is none.
-pub(super) async fn render(ctx: &Context, wanted: &Wanted) -> Result<(), String> {
+/// Why there is none, and what to do.
+pub(super) async fn render(ctx: &Context, wanted: &Wanted, slots: &RenderSlots) -> Result<Rendered, String> {
+    let _permit = slots.acquire(wanted.file.bytes).await;
     let original = ctx.raft.read(|machine| machine.file_pieces(wanted.file));
-    let original = original.ok_or("pieces of it were deleted from the store; put it again")?;
-    let encoding = choose(wanted, &original).await?;
+    let original = original.ok_or("parts of it were deleted from the store; upload it again with radioctl put-file")?;
+    let (encoding, format) = choose(wanted, &original).await?;
+    let is_match = fits(wanted.format.as_ref(), Some(&format));
+    if !is_stored(ctx, &Wanted { format: Some(format), ..wanted.clone() }) {
+        encode_and_store(ctx, wanted, &original, &encoding, slots).await?;
+    }
+    Ok(if is_match { Rendered::InWantedFormat } else { Rendered::InOtherFormat })
+}
+
+async fn encode_and_store(
+    ctx: &Context,
+    wanted: &Wanted,
+    original: &[Value],
+    encoding: &Encoding,
+    slots: &RenderSlots,
+) -> Result<(), String> {
     // The result waits on disk until it is known to be complete and to fit.
     let dir = ctx.config.data_dir.clone();
     let spool = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
     let mut spool = File::from_std(spool.map_err(io::Error::other).and_then(|made| made).map_err(spool_failed)?);
-    let bytes = encode(&original, &encoding.options, &mut spool).await?;
-    ctx.raft.read(|machine| machine.check_room_for_files(bytes))?;
+    let bytes = encode(original, &encoding.options, &mut spool).await?;
+    let mut reservation = slots.reserve(bytes);
+    ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes()))?;
     let content = getrandom::u64().map_err(|error| error.to_string())?;
     let store =
         async |command| ctx.raft.propose(command).await.map_err(|error| format!("it cannot be stored: {error}"));
@@ -57,6 +104,7 @@ pub(super) async fn render(ctx: &Context, wanted: &Wanted) -> Result<(), String>
         let mut piece = vec![0; FILE_PIECE_BYTES.min(bytes - offset)];
         spool.read_exact(&mut piece).await.map_err(spool_failed)?;
         store(put_file_piece(content, offset, piece.into())).await?;
+        reservation.shrink(FILE_PIECE_BYTES);
     }
     let file = StoredFile { content, bytes };
     let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
@@ -65,28 +113,26 @@ pub(super) async fn render(ctx: &Context, wanted: &Wanted) -> Result<(), String>
     Ok(())
 }
 
-/// The first encoding whose first seconds can follow the mount's stream.
-async fn choose(wanted: &Wanted, original: &[Value]) -> Result<Encoding, String> {
-    let format = wanted.format.as_ref();
-    let candidates = match format {
-        Some(format) => Encoding::candidates(format, wanted.bitrate_bits_per_s),
-        None => Encoding::usual(wanted.mount.as_str()),
-    };
-    let (mut failure, mut was_read) = (None, false);
-    for encoding in candidates {
-        let mut sample = Vec::new();
-        match encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await {
-            Ok(_) if fits(format, Format::of_file(encoding.content_type, &sample.into()).as_ref()) => {
-                return Ok(encoding);
+/// The first encoding that can follow the mount's stream, and its format. If none can, the first one that works at all.
+async fn choose(wanted: &Wanted, original: &[Value]) -> Result<(Encoding, Format), String> {
+    let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
+    let mut nearest = Err("it has no audio; upload another file with radioctl put-file".to_owned());
+    for candidates in [own.unwrap_or_default(), Encoding::usual(wanted.mount.as_str())] {
+        for encoding in candidates {
+            let mut sample = Vec::new();
+            let encoded = encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await;
+            match encoded.map(|_| Format::of_file(encoding.content_type, &sample.into())) {
+                Ok(Some(format)) if fits(wanted.format.as_ref(), Some(&format)) => return Ok((encoding, format)),
+                Ok(Some(format)) => nearest = nearest.or(Ok((encoding, format))),
+                Ok(None) => {}
+                Err(why) => nearest = nearest.or(Err(why)),
             }
-            Ok(_) => was_read = true,
-            Err(why) => failure = Some(why),
+        }
+        if nearest.is_ok() {
+            break;
         }
     }
-    Err(failure.filter(|_| !was_read).unwrap_or_else(|| {
-        let heard = format.map_or_else(|| "its stream".to_owned(), Format::describe);
-        format!("ffmpeg makes nothing of it that players can go on with after {heard}; give a mount as the fallback")
-    }))
+    nearest
 }
 
 fn spool_failed(error: io::Error) -> String {

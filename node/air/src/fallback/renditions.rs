@@ -1,59 +1,98 @@
-//! Sees to it that each file which is a fallback is there in its mount's format before it is needed, and that what nobody needs goes.
+//! Transcodes each file that is a fallback into its mount's format before it is needed, and deletes unused content.
+//!
+//! Each rendition is made in a task of its own, so a long or failing one does not delay other mounts.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use autoradio_machine::{Command, FileName, Machine, MountName, Rendition, Value};
+use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Rendition, Value};
 use autoradio_media::Format;
 use autoradio_policy::fallback;
 use autoradio_process::backoff::Backoff;
 use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
 
-use super::render::{Wanted, fits, render};
+use super::{
+    render::{Rendered, Wanted, fits, render},
+    render_slots::RenderSlots,
+};
 use crate::{context::Context, problems::Problem};
 
-/// How often it is looked what is missing.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Each node leaves so long to the one before it, which may have no ffmpeg. Two at once do no harm but to the processors.
+/// How often missing renditions are looked for.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Each node waits this long for the one before it, which may have no ffmpeg. Two at once only waste CPU.
 const APART: Duration = Duration::from_secs(30);
 /// In a large cluster few nodes have the mount's log, and theirs may be the last turns.
 const TURNS_MAX: u32 = 6;
-/// Waits between two tries: the first, and the longest.
+/// The first and the longest wait between two attempts.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
-/// What belongs to nothing, and has not grown for so long, is no upload that is under way.
+/// Content that belongs to no file and has not grown for this long is not an upload in flight.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 
-/// This node's tries at one rendition.
-struct Tries {
+/// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
+struct Attempts {
+    wanted: Wanted,
     due: Instant,
     backoff: Backoff,
-    problem: Option<Problem>,
+    task: Option<AbortOnDropHandle<Result<Rendered, String>>>,
+    problem: Option<(String, Problem)>,
 }
 
-/// Makes what is missing, one at a time, for ever.
+/// Makes the missing renditions. Never returns.
 pub(super) async fn keep(ctx: &Context) {
-    let mut before = BTreeMap::new();
+    let (mut open, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
     loop {
-        sleep(LOOK_EVERY).await;
-        let (catalog, mut open) = (ctx.raft.catalog(), BTreeMap::new());
-        for (mount, settings) in &catalog.mounts {
-            for name in settings.files() {
-                let Some(wanted) = missing(ctx, mount, name) else { continue };
-                let key = (mount.clone(), wanted.file.content, wanted.format.as_ref().map(Format::describe));
-                let mut tries = before.remove(&key).unwrap_or_else(|| Tries {
-                    due: Instant::now() + APART * turn(ctx, mount),
-                    backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1),
-                    problem: None,
-                });
-                if tries.due <= Instant::now() {
-                    let raise =
-                        |why| ctx.metrics.problems.raise(&format!("file:{name} cannot be heard on {mount}: {why}"));
-                    tries.problem = render(ctx, &wanted).await.err().map(raise);
-                    tries.due = Instant::now() + tries.backoff.step();
-                }
-                open.entry(key).or_insert(tries);
-            }
+        sleep(CHECK_EVERY).await;
+        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut open));
+        for key in fallback_files(&catalog) {
+            let (mount, name) = &key;
+            let mut attempts = match (before.remove(&key), missing(ctx, mount, name)) {
+                (Some(attempts), Some(wanted)) if attempts.wanted.serves(&wanted) => attempts,
+                (_, Some(wanted)) => Attempts::new(ctx, wanted),
+                // The source may only have stalled, or moved to another node.
+                (Some(attempts), None) if attempts.task.is_some() && !is_stored(ctx, &attempts.wanted) => attempts,
+                (_, None) => continue,
+            };
+            attempts.poll(ctx, &slots).await;
+            open.insert(key, attempts);
         }
-        before = open;
+    }
+}
+
+fn fallback_files(catalog: &Catalog) -> BTreeSet<(MountName, FileName)> {
+    let files = catalog.mounts.iter().flat_map(|(mount, it)| it.files().map(move |name| (mount.clone(), name.clone())));
+    files.collect()
+}
+
+impl Attempts {
+    fn new(ctx: &Context, wanted: Wanted) -> Self {
+        let due = Instant::now() + APART * turn(ctx, &wanted.mount);
+        Self { wanted, due, backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1), task: None, problem: None }
+    }
+
+    /// Takes the result of an attempt that has ended, or starts one that is due. It never waits for one.
+    async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
+        if let Some(task) = self.task.take_if(|task| task.is_finished()) {
+            let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
+            let wait = if result == Ok(Rendered::InOtherFormat) { BACK_OFF.1 } else { self.backoff.step() };
+            self.due = Instant::now() + wait;
+            self.show(ctx, self.wanted.problem(result));
+        } else if self.task.is_none() && self.due <= Instant::now() {
+            if !ctx.raft.has_majority() {
+                let why = "storing the transcoded file needs a majority; start the missing nodes".to_owned();
+                return self.show(ctx, self.wanted.problem(Err(why)));
+            }
+            let (ctx, wanted, slots) = (ctx.clone(), self.wanted.clone(), slots.clone());
+            self.task = Some(AbortOnDropHandle::new(tokio::spawn(async move { render(&ctx, &wanted, &slots).await })));
+        }
+    }
+
+    fn show(&mut self, ctx: &Context, sentence: Option<String>) {
+        if self.problem.as_ref().map(|(shown, _)| shown) != sentence.as_ref() {
+            self.problem = sentence.map(|sentence| (sentence.clone(), ctx.metrics.problems.raise(&sentence)));
+        }
     }
 }
 
@@ -77,8 +116,13 @@ fn missing(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> 
     let heard = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
     let (format, bitrate_bits_per_s) = heard.unwrap_or_default();
     let file = ctx.raft.read(|machine| machine.file(name))?;
-    let is_there = ready(ctx, mount, name, format.as_ref()).is_some_and(|(made, _)| made.of == file);
-    (!is_there).then(|| Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
+    let wanted = Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s };
+    (!is_stored(ctx, &wanted)).then_some(wanted)
+}
+
+/// Whether the store has a rendition of this version of the file, in this format.
+pub(super) fn is_stored(ctx: &Context, wanted: &Wanted) -> bool {
+    ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref()).is_some_and(|(made, _)| made.of == wanted.file)
 }
 
 /// A file's rendition with its pieces, if who hears `format` can go on with it.

@@ -7,6 +7,7 @@ mod demo;
 mod disks;
 mod encoders;
 mod failover;
+mod fallback_formats;
 mod fuzz;
 mod https;
 mod icecast;

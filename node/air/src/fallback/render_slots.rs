@@ -1,0 +1,99 @@
+//! Limits for the renditions that a node makes at the same time.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// How many long files are transcoded at once, and how many short ones besides. Each takes an ffmpeg process of about 50 MB.
+const RUNS_MAX: usize = 4;
+/// A file up to this size is transcoded within seconds, and never waits for a longer one.
+const SHORT_BYTES_MAX: usize = 4 << 20;
+
+/// The limits. Clones share them.
+#[derive(Clone)]
+pub(super) struct RenderSlots(Arc<Shared>);
+
+struct Shared {
+    short: Semaphore,
+    long: Semaphore,
+    reserved_bytes: AtomicUsize,
+}
+
+/// Guard for bytes that are about to be stored.
+pub(super) struct Reservation<'a> {
+    total: &'a AtomicUsize,
+    bytes: usize,
+}
+
+impl Default for RenderSlots {
+    fn default() -> Self {
+        let (short, long) = (Semaphore::new(RUNS_MAX), Semaphore::new(RUNS_MAX));
+        Self(Arc::new(Shared { short, long, reserved_bytes: AtomicUsize::new(0) }))
+    }
+}
+
+impl RenderSlots {
+    /// Waits until a file of this size may be transcoded. Each holder's ffmpeg has a timeout.
+    pub(super) async fn acquire(&self, file_bytes: usize) -> SemaphorePermit<'_> {
+        let slots = if file_bytes <= SHORT_BYTES_MAX { &self.0.short } else { &self.0.long };
+        slots.acquire().await.expect("the semaphores are never closed")
+    }
+
+    /// Counts bytes towards the quota of all files before they are stored, so that two renditions cannot take the same room.
+    pub(super) fn reserve(&self, bytes: usize) -> Reservation<'_> {
+        self.0.reserved_bytes.fetch_add(bytes, Ordering::SeqCst);
+        Reservation { total: &self.0.reserved_bytes, bytes }
+    }
+
+    pub(super) fn reserved_bytes(&self) -> usize {
+        self.0.reserved_bytes.load(Ordering::SeqCst)
+    }
+}
+
+impl Reservation<'_> {
+    /// Returns up to `stored_bytes`, which the store now counts itself.
+    pub(super) fn shrink(&mut self, stored_bytes: usize) {
+        let bytes = stored_bytes.min(self.bytes);
+        self.bytes -= bytes;
+        self.total.fetch_sub(bytes, Ordering::SeqCst);
+    }
+}
+
+impl Drop for Reservation<'_> {
+    fn drop(&mut self) {
+        self.shrink(self.bytes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn short_file_does_not_wait_for_long_ones() {
+        let (slots, mut running) = (RenderSlots::default(), Vec::new());
+        for _ in 0..RUNS_MAX {
+            running.push(slots.acquire(SHORT_BYTES_MAX + 1).await);
+        }
+        let starts = async |bytes| timeout(Duration::from_secs(1), slots.acquire(bytes)).await.is_ok();
+        assert!(starts(SHORT_BYTES_MAX).await && !starts(SHORT_BYTES_MAX + 1).await);
+    }
+
+    #[test]
+    fn reservations_add_up_until_they_are_stored_or_dropped() {
+        let slots = RenderSlots::default();
+        let (mut first, second) = (slots.reserve(100), slots.reserve(30));
+        first.shrink(60);
+        assert_eq!(slots.reserved_bytes(), 70);
+        first.shrink(60);
+        drop(second);
+        assert_eq!(slots.reserved_bytes(), 0);
+    }
+}
