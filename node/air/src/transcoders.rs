@@ -1,7 +1,7 @@
 //! The transcoders that this node runs, as its front and its reports know them.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     net::IpAddr,
     sync::{
         Arc, Mutex,
@@ -11,6 +11,7 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_policy::{head::RequestHead, transcode::TranscoderLoad};
+use tokio_util::sync::CancellationToken;
 
 use crate::{child::Password, context::Config};
 
@@ -31,7 +32,8 @@ pub struct Transcoders {
 pub(crate) struct Transcoder {
     password: Password,
     source: MountName,
-    outputs: BTreeSet<MountName>,
+    /// An output's token is cancelled when the output is retired.
+    outputs: BTreeMap<MountName, CancellationToken>,
     sending: AtomicU32,
 }
 
@@ -44,7 +46,10 @@ pub(crate) struct Admitted {
 
 /// A mount that a transcoder sends, for as long as it does.
 #[derive(Debug)]
-pub(crate) struct Sending(Arc<Transcoder>);
+pub(crate) struct Sending {
+    transcoder: Arc<Transcoder>,
+    retired: CancellationToken,
+}
 
 impl Transcoders {
     /// What this node says of them.
@@ -59,7 +64,12 @@ impl Transcoders {
     }
 
     /// Lets one in that says this password: it may listen to `source` and send `outputs`.
-    pub(crate) fn admit(&self, password: Password, source: MountName, outputs: BTreeSet<MountName>) -> Admitted {
+    pub(crate) fn admit(
+        &self,
+        password: Password,
+        source: MountName,
+        outputs: BTreeMap<MountName, CancellationToken>,
+    ) -> Admitted {
         let transcoder = Arc::new(Transcoder { password, source, outputs, sending: AtomicU32::new(0) });
         self.running.lock().expect(UNPOISONED).push(transcoder.clone());
         Admitted { all: self.clone(), transcoder }
@@ -79,9 +89,10 @@ impl Transcoders {
     ) -> Option<Sending> {
         let (user, password) = head.basic_auth().filter(|(user, _)| user == USER && is_here(config, from))?;
         drop(user);
-        let found = self.find(&password).filter(|found| found.outputs.contains(mount))?;
-        found.sending.fetch_add(1, Ordering::Relaxed);
-        Some(Sending(found))
+        let transcoder = self.find(&password)?;
+        let retired = transcoder.outputs.get(mount)?.clone();
+        transcoder.sending.fetch_add(1, Ordering::Relaxed);
+        Some(Sending { transcoder, retired })
     }
 
     /// Whether it is a transcoder that listens to its source.
@@ -99,13 +110,23 @@ fn is_here(config: &Config, from: IpAddr) -> bool {
 impl Sending {
     /// What it is made of.
     pub(crate) fn source(&self) -> &MountName {
-        &self.0.source
+        &self.transcoder.source
+    }
+
+    /// Whether the mount was edited, deleted or taken over since the transcoder started.
+    pub(crate) fn is_retired(&self) -> bool {
+        self.retired.is_cancelled()
+    }
+
+    /// A token that ends the source when its output is retired or the node stops.
+    pub(crate) fn stop_token(&self) -> CancellationToken {
+        self.retired.child_token()
     }
 }
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        self.0.sending.fetch_sub(1, Ordering::Relaxed);
+        self.transcoder.sending.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -160,7 +181,8 @@ mod tests {
         };
         let name = |path: &str| MountName::parse(path).unwrap();
         let (all, password) = (Transcoders::default(), Password::random().unwrap());
-        let admitted = all.admit(password.clone(), name("/live"), [name("/a")].into());
+        let outputs = BTreeMap::from(["/a", "/b"].map(|path| (name(path), CancellationToken::new())));
+        let admitted = all.admit(password.clone(), name("/live"), outputs.clone());
         let right = head(USER, password.reveal());
         let here: IpAddr = [127, 0, 0, 1].into();
         let may = |mount: &str, head: &RequestHead, from| all.sender(&config, &name(mount), head, from).is_some();
@@ -174,7 +196,10 @@ mod tests {
         assert_eq!(admitted.sending(), 0);
         let sending = all.sender(&config, &name("/a"), &right, here);
         assert_eq!(admitted.sending(), 1);
-        drop(sending);
+        let sibling = all.sender(&config, &name("/b"), &right, here).unwrap();
+        let stop = sibling.stop_token();
+        outputs[&name("/b")].cancel();
+        assert!(stop.is_cancelled() && sibling.is_retired() && !sending.unwrap().is_retired());
         drop(admitted);
         assert!(!may("/a", &right, here), "it has ended");
     }

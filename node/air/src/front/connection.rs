@@ -383,7 +383,15 @@ fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
 
 /// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
 fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesMut) -> Served {
+    let is_retired = |mount| {
+        let ctx = front.context();
+        let sending = ctx.transcoders.sender(&ctx.config, mount, &request.head, request.from.ip());
+        sending.is_some_and(|sending| sending.is_retired())
+    };
     match route {
+        Route::Source { ref mount, .. } if is_retired(mount) => {
+            Box::pin(async move { super::retired_output::discard(front.context(), request).await })
+        }
         Route::Source { mount, passthrough: false } if redirect::applies(&front, &request) => {
             Box::pin(redirect::source(front, request, mount))
         }

@@ -58,14 +58,14 @@ pub(super) async fn serve(
     title: Option<Title>,
     password: Option<&str>,
 ) -> Result<(), FrontError> {
-    let Some(settings) = front.mount(mount).await else {
-        return request.refuse(&Refuse::Other(400, "Source does not exist".into())).await;
-    };
     let (ctx, from) = (front.context(), request.from.ip());
     if ctx.transcoders.sender(&ctx.config, mount, &request.head, from).is_some() {
         // The node carries titles itself: a transcoder has but those that it finds in the sound.
         return request.answer(&metadata(METADATA_TAKEN, &date::now())).await;
     }
+    let Some(settings) = front.mount(mount).await else {
+        return request.refuse(&Refuse::Other(400, "Source does not exist".into())).await;
+    };
     // Panels send titles under Icecast's name for its administrator.
     let as_admin = request
         .head

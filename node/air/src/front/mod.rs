@@ -23,6 +23,7 @@ mod player;
 mod playlist;
 mod port;
 mod redirect;
+mod retired_output;
 mod sender;
 mod short_responses;
 mod socket;

@@ -217,7 +217,8 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
         // A takeover lasts as long as its source, over however many connections.
         origin.priority = origin.priority.max(own.origin.priority);
     }
-    let (seat, titles) = seat(ctx, origin.priority);
+    let (mut seat, titles) = seat(ctx, origin.priority);
+    seat.stop = transcoder.as_ref().map_or(seat.stop, Sending::stop_token);
     let is_higher = present.is_some_and(|claim| claim.origin.priority > origin.priority);
     if is_higher && !may_return(&ctx.view.now(), present, &origin) {
         return Ok(Admitted { live, seat, titles, origin, login, on_air: None, transcoder });

@@ -30,7 +30,10 @@ pub(super) async fn keep(ctx: &Context) {
         for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
                 tracing::info!(%error, "a mount's sibling in AAC is left for later");
-                break;
+                // A refusal concerns this mount only.
+                if error.refusal().is_none() {
+                    break;
+                }
             }
         }
     }

@@ -2,7 +2,9 @@
 //! source. Which node that is, is a lease for each mount (`autoradio/jobs/transcode/PATH`).
 
 mod available_encoders;
-mod claim;
+mod holders;
+mod job;
+mod leases;
 mod liquidsoap;
 mod processors;
 mod reconciler;

@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_policy::transcode::{Front, Job, script};
+use autoradio_policy::transcode::{Front, script};
 use autoradio_process::backoff::Backoff;
 use tokio::time::{MissedTickBehavior, interval, sleep};
-use tokio_util::sync::CancellationToken;
 
-use super::{liquidsoap::Liquidsoap, titles};
+use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
 use crate::{
     child::Password,
     context::{Context, reachable},
@@ -29,11 +28,11 @@ const MUTE_MAX: Duration = Duration::from_secs(20);
 ///
 /// # Errors
 /// Why it ended again and again.
-pub(super) async fn run(ctx: &Context, job: &Job, stop: &CancellationToken) -> Result<(), String> {
+pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
         let began = Instant::now();
-        let Some(why) = run_once(ctx, job, stop).await else { return Ok(()) };
+        let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
         ctx.metrics.transcoder_failures_total.inc();
         if began.elapsed() >= STEADY {
             backoff.reset();
@@ -44,24 +43,28 @@ pub(super) async fn run(ctx: &Context, job: &Job, stop: &CancellationToken) -> R
             return Err(why);
         }
         let wait = backoff.step();
-        tracing::warn!(source = %job.source, %why, wait_ms = wait.as_millis(), "the transcoder ended; starting it again");
-        if stop.run_until_cancelled(sleep(wait)).await.is_none() {
+        tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder ended; starting it again");
+        if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
             return Ok(());
         }
     }
 }
 
 /// `None` where it was told to stop, else why it ended.
-async fn run_once(ctx: &Context, job: &Job, stop: &CancellationToken) -> Option<String> {
+async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
+    let (job, stop) = (outputs.job(), outputs.stop());
+    if stop.is_cancelled() {
+        return None;
+    }
     let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("it is not installed any more".into()) };
     let Some(front) = ctx.config.http_listen.first() else { return Some("this node has no front".into()) };
     let password = match Password::random() {
         Ok(password) => password,
         Err(error) => return Some(format!("no password can be made for it: {error}")),
     };
-    let admitted = ctx.transcoders.admit(password, job.source.clone(), job.outputs.keys().cloned().collect());
+    let admitted = ctx.transcoders.admit(password, job.source.clone(), outputs.tokens());
     let front = Front { address: reachable(*front), user: USER, password: admitted.password().reveal() };
-    let mut running = match liquidsoap.start(&script(&front, job)).await {
+    let mut running = match liquidsoap.start(&script(&front, &job)).await {
         Ok(running) => running,
         Err(error) => return Some(format!("it cannot be started: {error}")),
     };
@@ -79,7 +82,7 @@ async fn run_once(ctx: &Context, job: &Job, stop: &CancellationToken) -> Option<
             }
             _ = looks.tick() => {}
         }
-        titles::carry(ctx, job);
+        titles::carry(ctx, &outputs.job());
         let source_sends = ctx.on_air.get(&job.source).is_some_and(|live| live.live());
         if admitted.sending() > 0 || !source_sends {
             sent = clock.now();

@@ -1,10 +1,12 @@
 //! Transcoding mounts: what liquidsoap is told, and which node runs it.
 
+mod leases;
 mod placement;
 mod problems;
 mod script;
 
-pub use placement::{Job, OUTPUTS_MAX, Vacancy, by_lease, check, is_gone, vacancies, wait};
+pub use leases::{Lease, lease, provisional_revision};
+pub use placement::{Job, Vacancy, by_lease, check, is_gone, vacancies, wait};
 pub use problems::problems;
 pub use script::{Front, probe_script, script};
 
@@ -23,7 +25,7 @@ pub struct TranscoderLoad {
     pub codecs: BTreeSet<String>,
     /// How much of its processors is free, in per cent.
     pub idle_percent: u8,
-    /// What went wrong with a mount, and what follows; empty for nothing.
+    /// Why liquidsoap failed. Only nodes of earlier releases set it; later ones report it among their mount problems.
     pub problem: String,
 }
 

@@ -20,12 +20,12 @@ use crate::{
 };
 
 /// One process makes so many mounts of its source at most: its script and one transaction hold them.
-pub const OUTPUTS_MAX: usize = 16;
+const OUTPUTS_MAX: usize = 16;
 /// Nodes whose free processor time is within such a share of one another are alike, and mounts are spread over them.
 const ALIKE_PERCENT: u8 = 20;
 /// The second node waits so much longer than the first, the third twice as much: one claim is enough.
 const APART: Duration = Duration::from_millis(300);
-/// Mounts are made one after the other, and each that a running process is to make as well starts it anew: so many are gathered.
+/// A running process takes no new outputs. Mounts that are created within this time share the next one.
 const GATHER: Duration = Duration::from_millis(1_500);
 /// How long a node that makes other mounts of a source is given to take on what is new.
 const LEFT_TO_MAKERS: Duration = Duration::from_secs(3);
@@ -46,21 +46,25 @@ pub struct Job {
 pub struct Vacancy {
     /// What is to be made.
     pub job: Job,
-    /// The revisions that their claims' keys have now; 0: there is none.
+    /// The revisions of the leases in force, stored or provisional; 0 for a mount that has none.
     pub expected: BTreeMap<MountName, Revision>,
 }
 
 /// The mounts that are to be made and are not, by their sources. Only of sources that are on air, or were a moment ago: an encoder
-/// that lost its node is back in seconds, and finds its transcoder ready. `is_gone` says whether a node that has claimed some does not
-/// make them any more.
+/// that lost its node is back in seconds, and finds its transcoder ready. `is_vacant` is given a mount and the holder of its lease.
+/// A mount that `is_isolated` shares no job.
 #[must_use]
-pub fn vacancies(view: &ClusterView, is_gone: impl Fn(&MountName, NodeId) -> bool) -> Vec<Vacancy> {
+pub fn vacancies(
+    view: &ClusterView,
+    is_vacant: impl Fn(&MountName, Option<NodeId>) -> bool,
+    is_isolated: impl Fn(&MountName) -> bool,
+) -> Vec<Vacancy> {
     let catalog = &view.catalog;
     let is_live = |source: &MountName| {
         let logs = view.loads.values().filter_map(|heard| heard.load.mounts.get(source));
         catalog.mounts.contains_key(source) && logs.into_iter().any(|log| log.live)
     };
-    let mut found: BTreeMap<&MountName, Vacancy> = BTreeMap::new();
+    let mut found: BTreeMap<(&MountName, Option<&MountName>), Vacancy> = BTreeMap::new();
     for (name, mount) in catalog.mounts.iter() {
         let is_there = |made: &&Transcode| catalog.origins.contains_key(&made.source) || is_live(&made.source);
         let Some(made) = mount.transcode.as_ref().filter(is_there) else { continue };
@@ -70,14 +74,14 @@ pub fn vacancies(view: &ClusterView, is_gone: impl Fn(&MountName, NodeId) -> boo
         if !is_mine && !view.loads.get(&view.me).is_some_and(|heard| heard.load.transcoder.has(made.codec)) {
             continue;
         }
-        if claim.is_some_and(|claim| !is_gone(name, claim.node)) {
+        if !is_vacant(name, claim.map(|claim| claim.node)) {
             continue;
         }
         let none = || Vacancy {
             job: Job { source: made.source.clone(), outputs: BTreeMap::new() },
             expected: BTreeMap::new(),
         };
-        let vacancy = found.entry(&made.source).or_insert_with(none);
+        let vacancy = found.entry((&made.source, is_isolated(name).then_some(name))).or_insert_with(none);
         if vacancy.expected.len() < OUTPUTS_MAX {
             vacancy.job.outputs.insert(name.clone(), made.clone());
             vacancy.expected.insert(name.clone(), claim.map_or(0, |claim| claim.revision));
@@ -204,8 +208,12 @@ mod tests {
         it
     }
 
+    fn vacant(it: &Example, gone: NodeId) -> Vec<Vacancy> {
+        vacancies(&it.view, |_, holder| holder.is_none_or(|node| node == gone), |_| false)
+    }
+
     fn waits(it: &Example, gone: NodeId) -> Vec<Option<u64>> {
-        let vacancy = vacancies(&it.view, |_, node| node == gone).remove(0);
+        let vacancy = vacant(it, gone).remove(0);
         let wait = |me| Some(wait(&ClusterView { me, ..it.view() }, &vacancy)?.as_millis().try_into().unwrap());
         (1..=3).map(wait).collect()
     }
@@ -215,16 +223,25 @@ mod tests {
         let mut it = example();
         it.mount("/silent");
         it.mount("/c").transcode = Some(made_of("/silent", Codec::Mp3));
-        let found = vacancies(&it.view, |_, _| false);
+        let found = vacant(&it, 9);
         assert_eq!(found.len(), 1, "nobody sends /silent");
         let claim = it.view.catalog.origins.remove(&name("/live")).unwrap();
-        assert_eq!(vacancies(&it.view, |_, _| false).len(), 1, "it was on air a moment ago");
+        assert_eq!(vacant(&it, 9).len(), 1, "it was on air a moment ago");
         it.view.catalog.origins.insert(name("/live"), claim);
         assert_eq!((found[0].job.source.as_str(), found[0].expected.len()), ("/live", 2));
         it.view.catalog.transcoders.insert(name("/a"), Transcoding { node: 2, revision: 50 });
-        let left = |gone| vacancies(&it.view, |_, node| node == gone).remove(0).expected;
+        let left = |gone| vacant(&it, gone).remove(0).expected;
         assert_eq!(left(9), [(name("/b"), 0)].into());
         assert_eq!(left(2), [(name("/a"), 50), (name("/b"), 0)].into(), "its node is dead");
+    }
+
+    #[test]
+    fn isolated_mount_gets_a_job_of_its_own() {
+        let mut it = example();
+        it.mount("/c").transcode = Some(made_of("/live", Codec::Mp3));
+        let found = vacancies(&it.view, |_, _| true, |mount| *mount == name("/b"));
+        let jobs: Vec<Vec<_>> = found.iter().map(|it| it.job.outputs.keys().map(MountName::as_str).collect()).collect();
+        assert_eq!(jobs, [vec!["/a", "/c"], vec!["/b"]]);
     }
 
     #[test]
@@ -254,7 +271,7 @@ mod tests {
         it.view.catalog.transcoders.insert(name("/b"), Transcoding { node: 3, revision: 60 });
         it.heard(3).age_ms = 60_000;
         assert_eq!(waits(&it, 3)[1..], [Some(0), None]);
-        // Its own, of a former life, or given up to be started with others.
+        // Its own, from before a restart.
         assert_eq!(waits(&it, 2)[1], Some(0));
     }
 

@@ -25,5 +25,6 @@ mod sender;
 mod snapshots;
 mod testbed;
 mod transcoding;
+mod transcoding_continuity;
 mod trust;
 mod versions;
