@@ -48,7 +48,8 @@ pub(super) async fn keep(ctx: &Context) {
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut open));
         for key in fallback_files(&catalog) {
             let (mount, name) = &key;
-            let mut attempts = match (before.remove(&key), missing(ctx, mount, name)) {
+            let mut attempts = match (before.remove(&key), wanted(ctx, mount, name)) {
+                (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
                 (Some(attempts), Some(wanted)) if attempts.wanted.serves(&wanted) => attempts,
                 (_, Some(wanted)) => Attempts::new(ctx, wanted),
                 // The source may only have stalled, or moved to another node.
@@ -106,8 +107,8 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
     }
 }
 
-/// What has to be made, as far as this node can tell.
-fn missing(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> {
+/// The rendition that the mount needs now. `None` if this node cannot tell.
+fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> {
     let live = ctx.on_air.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
         // It is heard, and not here: others know in what.
@@ -116,8 +117,7 @@ fn missing(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> 
     let heard = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
     let (format, bitrate_bits_per_s) = heard.unwrap_or_default();
     let file = ctx.raft.read(|machine| machine.file(name))?;
-    let wanted = Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s };
-    (!is_stored(ctx, &wanted)).then_some(wanted)
+    Some(Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
 }
 
 /// Whether the store has a rendition of this version of the file, in this format.
