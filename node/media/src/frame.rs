@@ -12,6 +12,17 @@ pub struct Position {
     pub seq: u64,
 }
 
+impl Position {
+    /// The position just before this one, whether or not a frame has it.
+    #[must_use]
+    pub fn before(self) -> Self {
+        match self.seq.checked_sub(1) {
+            Some(seq) => Self { seq, ..self },
+            None => Self { epoch: self.epoch.saturating_sub(1), seq: u64::MAX },
+        }
+    }
+}
+
 /// What a frame is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FrameKind {

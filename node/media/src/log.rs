@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Frame, FrameKind, LogError, Position, hls::SegmentMark};
 
 mod epoch;
+mod fork;
 mod marks;
 mod progress;
 mod read;
@@ -50,7 +51,7 @@ pub struct EpochStart {
     pub epoch: u64,
     /// The source's MIME type.
     pub content_type: String,
-    /// The last frame of the epochs before, where the new origin had one.
+    /// The last frame of the epochs before. `None` if the origin had none, and for a merge epoch, which follows any frame.
     pub continues: Option<Position>,
 }
 
@@ -150,6 +151,12 @@ impl MountLog {
     /// Refuses frames of epochs before this one from now on: the origin has begun it, and said what it continues.
     pub fn fence(&mut self, epoch: u64) {
         self.fence = self.fence.max(epoch);
+    }
+
+    /// Frames of epochs below this one are refused.
+    #[must_use]
+    pub fn fenced_below(&self) -> u64 {
+        self.fence
     }
 
     /// Lets no listener start in an epoch before this one: they ended long ago.

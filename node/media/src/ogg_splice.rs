@@ -43,6 +43,9 @@ pub(crate) struct OggSplice {
     title: Title,
     /// One that came from outside, until the next place where a chain can begin.
     next_title: Option<Title>,
+    /// Whether a chain must begin there even if the title is the same.
+    #[serde(default)]
+    needs_chain: bool,
 }
 
 impl OggSplice {
@@ -80,6 +83,7 @@ impl OggSplice {
             has_ended: false,
             title: Title::default(),
             next_title: None,
+            needs_chain: false,
         }
     }
 
@@ -88,9 +92,14 @@ impl OggSplice {
         self.next_title = Some(title.without_url());
     }
 
+    pub(crate) fn force_chain(&mut self) {
+        self.needs_chain = true;
+    }
+
     /// The end of the chain in force and the headers of that one, if it is due.
     fn retitle(&mut self) -> Option<Vec<Cut>> {
-        let title = self.next_title.take().filter(|title| *title != self.title)?;
+        let forced = std::mem::take(&mut self.needs_chain).then(|| self.title.clone());
+        let title = self.next_title.take().filter(|title| *title != self.title).or(forced)?;
         self.begin_chain(title)
     }
 

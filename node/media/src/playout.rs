@@ -34,6 +34,13 @@ pub fn duration(us: i64) -> Duration {
     Duration::from_micros(u64::try_from(us).unwrap_or(0))
 }
 
+/// Whether the durations of a stream's frames add up to its play time, judged by its description: `mp3 44100 Hz stereo`. That holds
+/// for a single audio track.
+#[must_use]
+pub fn is_timed(codec: &str) -> bool {
+    codec.contains(" Hz") && !codec.contains(" + ")
+}
+
 /// The playout clock of one mount log.
 ///
 /// The *lead* is the audio in the log minus the time that has passed. A connected listener's buffer is its burst plus the lead,

@@ -73,6 +73,22 @@ impl Splicer {
         (self.epoch, self.next_seq) = (epoch, 0);
     }
 
+    /// Starts another splice within the epoch, because frames were dropped or another programme comes between. The next cuts must
+    /// begin as an epoch's do: with their headers, and at a join point. `title` is the title in force.
+    pub fn restart(&mut self, content_type: &str, log: &MountLog, title: Option<&Title>) {
+        self.codec = Self::new(self.epoch, content_type, log).codec;
+        if let (Codec::Ogg(splice), Some(title)) = (&mut self.codec, title) {
+            splice.set_title(title);
+        }
+    }
+
+    /// Begins a new Ogg chain at the next join point, for decoders that have been fed another stream. Other containers need none.
+    pub fn force_chain(&mut self) {
+        if let Codec::Ogg(splice) = &mut self.codec {
+            splice.force_chain();
+        }
+    }
+
     /// The frames that a cut becomes: usually one; none for a header that is left out.
     pub fn push(&mut self, cut: Cut) -> Vec<Frame> {
         let (joint, cuts) = match &mut self.codec {

@@ -47,6 +47,12 @@ impl MountLog {
         self.progress_at(first).into_iter().chain(later.copied()).collect()
     }
 
+    /// The mark of the newest frame, if a sender or a fallback has numbered it.
+    #[must_use]
+    pub fn newest_progress(&self) -> Option<Progress> {
+        self.progress_at(self.newest?)
+    }
+
     /// The newest frame of a sender's that is there, and how far it had come with that.
     #[must_use]
     pub fn progress_of(&self, sender: u64) -> Option<Progress> {

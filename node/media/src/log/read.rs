@@ -5,6 +5,18 @@ use autoradio_text::Title;
 use super::{EpochStart, JoinPoint, MountLog, epoch::Epoch};
 use crate::{Change, Container, Frame, FrameKind, LogError, Position};
 
+/// Frames below this rate are silence, in bytes a second (12 kbit/s).
+const SILENCE_BYTES_PER_S: u64 = 1_500;
+/// In a burst, silence counts as 128 kbit/s. By its real size it would reach back over the whole log.
+const NOMINAL_BYTES_PER_S: u64 = 16_000;
+
+/// The bytes that a frame counts for in a burst.
+fn burst_bytes(frame: &Frame) -> usize {
+    let at_rate =
+        |bytes_per_s: u64| usize::try_from(u64::from(frame.duration_us) * bytes_per_s / 1_000_000).unwrap_or(0);
+    if frame.data.len() < at_rate(SILENCE_BYTES_PER_S) { at_rate(NOMINAL_BYTES_PER_S) } else { frame.data.len() }
+}
+
 impl MountLog {
     /// The newest frame's place.
     #[must_use]
@@ -36,7 +48,7 @@ impl MountLog {
     }
 
     /// How long a frame plays, or how long it counts for where its epoch's frames do not say.
-    fn plays_us(&self, frame: &Frame) -> u64 {
+    pub(super) fn plays_us(&self, frame: &Frame) -> u64 {
         self.epoch(frame.position.epoch).map_or(0, |epoch| epoch.plays_us(frame))
     }
 
@@ -169,7 +181,7 @@ impl MountLog {
                 after_us += self.plays_us(frame);
             } else {
                 us += self.plays_us(frame);
-                bytes += frame.data.len();
+                bytes += burst_bytes(frame);
             }
         }
         after_us + us

@@ -94,9 +94,9 @@ impl Queue {
         count > 0
     }
 
-    /// Drops frames at which no decoder can start from the front. Returns whether the queue has a piece left.
+    /// Drops the pieces before the first join point. Returns whether there is one.
     pub(super) fn seek_join_point(&mut self) -> bool {
-        while self.front().is_some_and(|piece| matches!(kind(piece), Some(FrameKind::Continue) | None)) {
+        while self.front().is_some_and(|piece| kind(piece) != Some(FrameKind::Join)) {
             self.discard();
         }
         self.front().is_some()
@@ -104,8 +104,7 @@ impl Queue {
 
     /// The pieces that a decoder needs before the front of the queue, after other audio or a skip.
     pub(super) fn preamble(&mut self) -> Vec<Numbered> {
-        let has_header = self.front().is_some_and(|piece| kind(piece) == Some(FrameKind::Header));
-        let pieces = self.title.take().into_iter().chain(self.header.clone().filter(|_| !has_header));
+        let pieces = self.title.take().into_iter().chain(self.header.clone());
         pieces.map(|piece| Numbered { next: self.next, piece }).collect()
     }
 

@@ -84,6 +84,8 @@ pub struct Regulator {
     is_covered: bool,
     /// Whether the log does not end with the piece before the queue.
     needs_splice: bool,
+    /// Whether the source resends what the log lacks, so that a deficit is no gap.
+    resends: bool,
     start_period_end: Duration,
     trend: LeadTrend,
     /// A steady deficit that is filled at the next join point.
@@ -106,6 +108,7 @@ impl Regulator {
             is_timed: true,
             is_covered: false,
             needs_splice: false,
+            resends: false,
             start_period_end: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
@@ -183,12 +186,6 @@ impl Regulator {
         (self.state, self.is_covered, self.needs_splice) = (State::OffAir, true, true);
     }
 
-    /// Whether the source has sent a frame within the last moments.
-    #[must_use]
-    pub fn is_sending(&self, now: Duration) -> bool {
-        self.queue.audio_us() > 0 || self.arrivals.is_some_and(|it| now <= it.last + it.frame + PAUSE)
-    }
-
     /// Whether a source that is off air has new frames to go on air with. A covered source must also have delivered its backlog,
     /// and must still be sending after that: a stalled server sends its old burst to each new connection.
     #[must_use]
@@ -205,6 +202,22 @@ impl Regulator {
     /// The source has claimed the mount.
     pub fn go_on_air(&mut self) {
         self.state = State::Joining;
+    }
+
+    /// The source is a sender that has reconnected, and resends what the log lacks.
+    pub fn expect_backlog(&mut self) {
+        self.resends = true;
+    }
+
+    /// The source starts in the middle of its stream, after another programme.
+    pub fn require_join_point(&mut self) {
+        self.needs_splice = true;
+    }
+
+    /// Whether the source has been covered, and has not been played since.
+    #[must_use]
+    pub fn is_covered(&self) -> bool {
+        self.is_covered
     }
 
     /// The source continues at the end of the log, as after a hand-over.
@@ -245,15 +258,15 @@ impl Regulator {
     /// Fits the queue to the deficit: drops covered audio, or asks for a gap to be filled.
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
-        let is_sender = matches!(self.kind, SourceKind::LiveSender | SourceKind::File);
-        if self.kind != SourceKind::LiveSender || self.is_covered {
+        let resends = self.resends && !self.is_covered;
+        if !resends || self.kind != SourceKind::LiveSender {
             clock.limit_deficit(now, buffer.most.max(arrivals.frame));
         }
         let mut gap_us = 0;
         match clock.deficit(now) {
             None => self.start_period_end = now + START_PERIOD,
             // A sender's backlog is on its way. Headers alone may be all that arrives for a long time.
-            Some(_) if (is_sender && !self.is_covered) || !self.is_timed || self.queue.audio_us() == 0 => {}
+            Some(_) if resends || !self.is_timed || self.queue.audio_us() == 0 => {}
             Some(deficit) => {
                 gap_us = micros(deficit) - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;

@@ -1,0 +1,62 @@
+//! Queries for joining two logs that have had different origins, as after a partition.
+
+use super::MountLog;
+use crate::Position;
+
+impl MountLog {
+    /// Whether the log has a frame at this position.
+    #[must_use]
+    pub fn contains(&self, position: Position) -> bool {
+        self.frames.binary_search_by_key(&position, |frame| frame.position).is_ok()
+    }
+
+    /// The play time of the frames after a position, in microseconds.
+    #[must_use]
+    pub fn audio_us_after(&self, position: Position) -> i64 {
+        let after = self.frames.iter().rev().take_while(|frame| frame.position > position);
+        after.map(|frame| i64::from(frame.duration_us)).sum()
+    }
+
+    /// The first frame of the newest merge epoch. A log that ends with any earlier frame can continue there.
+    #[must_use]
+    pub fn merge_point(&self) -> Option<Position> {
+        let merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());
+        merges.map(|known| Position { epoch: known.start.epoch, seq: 0 }).find(|first| self.contains(*first))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::{EpochStart, Frame, FrameKind, LogLimits};
+
+    fn play(log: &mut MountLog, epoch: u64, continues: Option<Position>, seconds: u64) {
+        log.begin_epoch(EpochStart { epoch, content_type: "audio/aac".into(), continues }).unwrap();
+        for seq in 0..seconds {
+            let (position, data) = (Position { epoch, seq }, Bytes::from_static(&[0; 700]));
+            log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data }).unwrap();
+        }
+    }
+
+    #[test]
+    fn merge_epoch_follows_either_side_without_a_gap() {
+        let mut log = MountLog::new(LogLimits::default());
+        play(&mut log, 1, None, 50);
+        assert_eq!(log.merge_point(), None, "its first frame has left the log");
+        let other_side = Position { epoch: 2, seq: 20 };
+        play(&mut log, 3, None, 2);
+        play(&mut log, 4, Some(Position { epoch: 3, seq: 1 }), 1);
+        assert_eq!(log.merge_point(), Some(Position { epoch: 3, seq: 0 }));
+        assert!(!log.contains(other_side));
+        assert_eq!(log.audio_us_after(other_side), 3_000_000);
+    }
+
+    #[test]
+    fn burst_of_silence_is_not_longer_than_one_of_sound() {
+        let mut log = MountLog::new(LogLimits::default());
+        play(&mut log, 1, None, 40);
+        assert_eq!(log.burst_us(log.newest().unwrap(), 5_000_000, 65_536), 5_000_000);
+    }
+}
