@@ -6,6 +6,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
+use autoradio_media::Position;
 use autoradio_policy::fallback;
 use imbl::ordmap::DiffItem;
 use tokio_util::sync::CancellationToken;
@@ -19,9 +20,18 @@ pub(super) const TICK: Duration = Duration::from_millis(125);
 /// A log that nobody wants is kept so long beyond the mount's hold.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
+/// When a mount is sealed next.
+struct Due {
+    at: Instant,
+    /// The newest frame at the last seal.
+    newest: Option<Position>,
+    /// Whether that seal had no new frame. Listeners' buffers are draining then, so the next frame is sealed at once.
+    is_starved: bool,
+}
+
 /// Seals chunks and forgets what nobody wants, until `stop`.
 pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
-    let mut due: BTreeMap<MountName, Instant> = BTreeMap::new();
+    let mut due: BTreeMap<MountName, Due> = BTreeMap::new();
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
@@ -40,7 +50,7 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
+fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
     // Sees to it that no time is lost that this process was awake.
     let _awake = ctx.on_air.clock().now();
     // Not the view's, which is older: a mount that a source or listener was let in to must not look deleted.
@@ -68,11 +78,13 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Instant>) {
             continue;
         }
         // A constant rhythm: a turn that came late does not shift the next.
-        let next = due.entry(name.clone()).or_insert(now);
-        if *next <= now {
+        let next = due.entry(name.clone()).or_insert(Due { at: now, newest: None, is_starved: false });
+        if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {
+            let newest = live.newest();
             live.seal();
             is_news |= live.listeners() > 0;
-            *next = (*next + SEAL_EVERY).max(now + SEAL_EVERY / 2);
+            let at = (next.at.min(now) + SEAL_EVERY).max(now + SEAL_EVERY / 2);
+            *next = Due { at, newest, is_starved: newest == next.newest };
         }
     }
     if is_news {

@@ -24,7 +24,7 @@ use crate::{
 /// # Errors
 /// There is no local Icecast although one was wanted.
 pub fn start(ctx: &Context, front: Vec<TcpListener>, pages: axum::Router, saved: Saved) -> Result<(), IcecastError> {
-    let claims = Claims::new(ctx.clone(), Arc::new(Fabric::new(ctx.clone())));
+    let claims = Claims::new(ctx.clone(), Arc::new(Fabric::new(ctx.clone())), Arc::new(fallback::FallbackFiller));
     let icecast = icecast::start(ctx)?;
     let addresses = front::start(&claims, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
     tracing::info!(?addresses, "taking sources and listeners");

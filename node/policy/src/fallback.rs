@@ -1,12 +1,12 @@
 //! What is heard of a mount while no source sends, and which node sees to it.
 
-use std::{cmp::Reverse, iter::successors, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Fallback, Mount, MountName, NodeId, SharedMap};
+use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
-    fitness::{fitness, is_alive},
+    fitness::{fitness, is_alive, is_prompt},
     seeded_hash::{hash, mix},
     settings::ClusterSettings,
     task_assignment,
@@ -64,12 +64,52 @@ pub fn is_heard(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
     logs.any(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.live && log.epoch >= epoch))
 }
 
-/// Whether a mount is heard by a source of its own: only then it can be heard in another's place. Mounts that are each other's fallback
-/// would hear themselves.
+/// Whether another node holds this claim and may have died: its report is late, or no longer lists the claim.
 #[must_use]
-pub fn has_source(view: &ClusterView, catalog: &Catalog, mount: &MountName) -> bool {
-    let claim = catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
-    claim.is_some_and(|claim| is_heard(view, mount, claim.epoch))
+pub fn is_holder_suspect(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
+    let node = claim.origin.node;
+    let reported = view.loads.get(&node).and_then(|heard| heard.load.claims.get(mount)?.claim());
+    let is_forgotten = claim.origin.epoch.is_some() && reported.is_none_or(|reported| reported.epoch < claim.epoch);
+    node != view.me && (!is_prompt(view, node) || is_forgotten)
+}
+
+/// Whether a source waits for this mount at any reachable node.
+#[must_use]
+pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
+    let mut loads = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
+    loads.any(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
+}
+
+/// Whether a claim is for audio that other mounts can use as their fallback: anything but silence.
+#[must_use]
+pub fn is_programme(claim: &Claim) -> bool {
+    !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
+}
+
+/// Whether `other` has audio that `mount` can play as its fallback. That may be a fallback itself, unless it could lead back to
+/// `mount`: two mounts would then repeat each other for ever.
+#[must_use]
+pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
+    let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
+    is_heard(view, other, claim.epoch) && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
+}
+
+/// Whether `target` is among the fallbacks of `start`, directly or not. More than [`CHAIN_MAX`] mounts are not searched, and count as yes.
+fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool {
+    let (mut seen, mut open) = (BTreeSet::from([start]), vec![start]);
+    while let Some(name) = open.pop() {
+        if name == target || seen.len() > CHAIN_MAX {
+            return true;
+        }
+        let Some(mount) = catalog.mounts.get(name) else { continue };
+        let fallbacks = mount.fallback.iter().filter_map(|fallback| match fallback {
+            Fallback::Mount(other) => Some(other),
+            Fallback::File(_) | Fallback::Silence => None,
+        });
+        let inputs = fallbacks.chain(mount.transcode.as_ref().map(|made| &made.source));
+        open.extend(inputs.filter(|input| seen.insert(*input)));
+    }
+    false
 }
 
 /// Refuses fallbacks that nobody could hear: those that are not there, and those whose format players cannot go on with.
@@ -133,7 +173,7 @@ fn without_bit_rate(codec: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::{Codec, Transcode};
+    use autoradio_machine::{Codec, FALLBACK_PRIORITY, Origin, Transcode};
 
     use super::*;
     use crate::example::{Example, name};
@@ -184,9 +224,23 @@ mod tests {
         it.on_air("/a", 1, 7, 10, &[1, 3]);
         it.heard(1).age_ms = 60_000;
         assert!(is_heard(&it.view, &name("/a"), 7) && !is_heard(&it.view, &name("/a"), 8));
-        assert!(has_source(&it.view, &it.view.catalog, &name("/a")));
+        assert!(has_audio_for(&it.view, &it.view.catalog, &name("/a"), &name("/b")));
         it.log("/a", 3, 7, 10).live = false;
-        assert!(!has_source(&it.view, &it.view.catalog, &name("/a")));
+        assert!(!has_audio_for(&it.view, &it.view.catalog, &name("/a"), &name("/b")));
+    }
+
+    #[test]
+    fn fallback_of_a_fallback_plays_unless_it_is_silence_or_leads_back() {
+        let mut it = Example::nodes(1);
+        it.on_air("/loop", 1, 7, 10, &[1]);
+        let mut has_audio = |playing: &str, second: &str| {
+            let origin = Origin { priority: FALLBACK_PRIORITY, user_agent: playing.into(), ..Origin::default() };
+            it.view.catalog.origins.insert(name("/loop"), Claim { epoch: 7, origin: origin.into() });
+            it.mount("/loop").fallback = [playing, second].map(|text| text.parse().unwrap()).into();
+            has_audio_for(&it.view, &it.view.catalog, &name("/loop"), &name("/live"))
+        };
+        assert!(has_audio("file:night.mp3", "/other"));
+        assert!(!has_audio("file:night.mp3", "/live") && !has_audio("silence", "/other"));
     }
 
     #[test]

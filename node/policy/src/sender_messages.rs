@@ -27,6 +27,41 @@ pub const SWITCHED: &[u8] =
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
+/// Details of a sender's request, as tokens in `Autoradio-Options`. An earlier sender sends none, and is treated as a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SenderOptions {
+    /// The input is live, so audio that another programme has covered is dropped.
+    pub is_live: bool,
+    /// The stream has been on air through an earlier connection.
+    pub is_resumed: bool,
+    /// The sender has a working connection to a node without a majority. It moves only to a node that has one.
+    pub needs_majority: bool,
+}
+
+impl SenderOptions {
+    const TOKENS: [&str; 3] = ["live", "resumed", "majority"];
+
+    /// The options of a request.
+    #[must_use]
+    pub fn of(head: &RequestHead) -> Self {
+        let [is_live, is_resumed, needs_majority] =
+            Self::TOKENS.map(|token| head.has_token("autoradio-options", token));
+        Self { is_live, is_resumed, needs_majority }
+    }
+
+    fn header_value(self) -> String {
+        let tokens = Self::TOKENS.into_iter().zip([self.is_live, self.is_resumed, self.needs_majority]);
+        tokens.filter_map(|(token, is_set)| is_set.then_some(token)).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// Whether this node has no majority while the other voters could have one. With two voters, neither can.
+#[must_use]
+pub fn may_be_cut_off(view: &ClusterView) -> bool {
+    let others = view.voters.iter().filter(|voter| **voter != view.me).count();
+    !view.quorum && others > view.voters.len() / 2
+}
+
 /// What a sender asks for.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
@@ -38,6 +73,8 @@ pub struct Request<'a> {
     pub login: (&'a str, &'a str),
     /// Who it is.
     pub sender: SenderTurn,
+    /// How the node is to treat it.
+    pub options: SenderOptions,
     /// The stream's MIME type.
     pub content_type: &'a str,
     /// What the encoder says of itself, as [`RequestHead::ice`] has it.
@@ -60,6 +97,9 @@ impl Request<'_> {
             self.sender.turn,
             clean(self.content_type),
         );
+        if self.options != SenderOptions::default() {
+            head += &format!("Autoradio-Options: {}\r\n", self.options.header_value());
+        }
         for (name, value) in self.ice {
             let _is_a_string = write!(head, "Ice-{}: {}\r\n", clean(name), clean(value));
         }
@@ -97,7 +137,7 @@ pub struct Report {
     /// Whether another source is heard now.
     #[serde(skip_serializing_if = "is_default")]
     pub waits: bool,
-    /// Whether the node hears no majority: then the others may not hear it.
+    /// Whether the node may be cut off from a majority ([`may_be_cut_off`]).
     #[serde(skip_serializing_if = "is_default")]
     pub alone: bool,
     /// The node's name, in the first report.
@@ -181,16 +221,25 @@ mod tests {
         let (mount, sender) = (name("/live.mp3"), SenderTurn { id: u64::MAX - 1, turn: 3 });
         let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
         let login = ("anna", "pass:word");
-        let text = Request { mount: &mount, host: "a", login, sender, content_type: "audio/aac", ice: &ice }.head();
+        let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true };
+        let text =
+            Request { mount: &mount, host: "a", login, sender, options, content_type: "audio/aac", ice: &ice }.head();
         let head = |text: &str| match parse_head(text.as_bytes()) {
             HeadResult::Head { head, .. } => head,
             other => panic!("{other:?}"),
         };
         assert_eq!(route(&head(&text)), Route::Source { mount, passthrough: true });
         assert_eq!(sender_of(&head(&text)), Some(sender));
+        assert_eq!(SenderOptions::of(&head(&text)), options);
         assert_eq!(head(&text).basic_auth(), Some(("anna".into(), "pass:word".into())));
         assert_eq!(head(&text).ice()["name"], "NightHost: other");
         assert_eq!(sender_of(&head(&text.replace("send/1", "send/2"))), None);
+    }
+
+    #[test]
+    fn survivor_of_two_nodes_is_not_cut_off() {
+        let is_cut_off = |nodes| may_be_cut_off(&ClusterView { quorum: false, ..Example::nodes(nodes).view });
+        assert_eq!([1, 2, 3, 5].map(is_cut_off), [false, false, true, true]);
     }
 
     #[test]

@@ -10,6 +10,10 @@ pub const HOLDER_SILENT_MS: u64 = 3_000;
 pub const ASKED_MIN_MS: u64 = 1_000;
 /// A source that sent nothing for so long has stalled: encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
+/// The same when listeners' buffers are running out.
+pub const URGENT_IDLE_MS: u64 = 1_000;
+/// How long a holder is asked then: one request and its timeout.
+const URGENT_ASK_MS: u64 = 450;
 /// Lossless silence takes no room, and fills an Ogg page in 27 s.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
 
@@ -163,6 +167,25 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answ
     Decision::TakeOver { expected_mod_revision, why }
 }
 
+/// The takeover by a fallback or a waiting source when listeners' buffers are running out. It waits less than [`decide`]: a holder
+/// that was only slow keeps its connection, and returns by its priority.
+#[must_use]
+pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderAnswer) -> Option<Decision> {
+    let why = match answer {
+        HolderAnswer::NoAnswer { asked_ms } if asked_ms >= URGENT_ASK_MS => {
+            format!("its node did not answer for {asked_ms} ms")
+        }
+        // The holder's own node starts the fallback for a stalled source.
+        HolderAnswer::Answered { has_source: true, source_idle_ms, .. }
+            if source_idle_ms >= URGENT_IDLE_MS && !newcomer.is_fallback() =>
+        {
+            format!("its source sent nothing for {source_idle_ms} ms")
+        }
+        _ => return None,
+    };
+    Some(Decision::TakeOver { expected_mod_revision: Revision::try_from(present.epoch).ok()?, why })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -267,6 +290,18 @@ mod tests {
         assert_eq!(decide(None, 1, None, HolderAnswer::Ended), Decision::Free);
         let endless = Claim { epoch: u64::MAX, ..claim };
         assert_eq!(decide(Some(&endless), 1, None, HolderAnswer::Ended), Decision::Busy);
+    }
+
+    #[test]
+    fn urgent_takeover_needs_an_unreachable_node_or_an_idle_source() {
+        let (present, waiting) = (Claim { epoch: 7, origin: Origin::default().into() }, Origin::default());
+        let fallback = Origin { priority: FALLBACK_PRIORITY, ..Origin::default() };
+        let idle = |source_idle_ms| HolderAnswer::Answered { has_source: true, source_idle_ms, epoch: 7 };
+        let answers =
+            [idle(50), idle(1_000), HolderAnswer::NoAnswer { asked_ms: 20 }, HolderAnswer::NoAnswer { asked_ms: 500 }];
+        let takes_over = |newcomer| answers.map(|answer| by_urgency(&present, newcomer, answer).is_some());
+        assert_eq!(takes_over(&waiting), [false, true, false, true]);
+        assert_eq!(takes_over(&fallback), [false, false, false, true]);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::{
 use autoradio_machine::SenderTurn;
 use autoradio_policy::{
     relay::{AnswerHead, ForeignAnswer, parse_answer},
-    sender_messages::{Address, Report, Request, login_check},
+    sender_messages::{Address, Report, Request, SenderOptions, login_check},
 };
 use bytes::BytesMut;
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -68,11 +68,13 @@ pub(crate) struct Dialer {
     pub(crate) options: Arc<Options>,
     id: u64,
     turn: Arc<AtomicU64>,
+    /// Sent with each request.
+    pub(crate) sender_options: SenderOptions,
 }
 
 impl Dialer {
     pub(crate) fn new(options: Arc<Options>) -> Self {
-        Self { options, id: fastrand::u64(..), turn: Arc::default() }
+        Self { options, id: fastrand::u64(..), turn: Arc::default(), sender_options: SenderOptions::default() }
     }
 
     /// Tries each once. They are connected to side by side, and asked one after the other: each that is asked takes the mount.
@@ -153,7 +155,15 @@ impl Dialer {
     ) -> io::Result<Result<(Link, Report), Failure>> {
         let Options { mount, user, password, .. } = &*self.options;
         let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
-        let asked = Request { mount, host: &node.authority(), login: (user, password), sender, content_type, ice };
+        let asked = Request {
+            mount,
+            host: &node.authority(),
+            login: (user, password),
+            sender,
+            options: self.sender_options,
+            content_type,
+            ice,
+        };
         let (answer, rest) = request(&mut connection, &asked.head()).await?;
         if answer.status == 101 {
             let mut link = Link::new(node, connection, rest);

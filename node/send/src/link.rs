@@ -75,14 +75,14 @@ impl Link {
         self.heard
     }
 
-    fn is_silent(&self) -> bool {
+    /// Whether the node has stopped reporting.
+    pub(crate) fn is_silent(&self) -> bool {
         self.heard.elapsed() >= SILENT_AFTER
     }
 
-    /// Why another node would be better, if one would.
-    pub(crate) fn trouble(&self) -> Option<&'static str> {
-        let is_alone = self.alone_since.is_some_and(|since| since.elapsed() >= ALONE_AFTER);
-        self.is_silent().then_some("it says nothing").or(is_alone.then_some("it hears no majority"))
+    /// Whether the node plays the stream, but the other nodes may not receive it.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.alone_since.is_some_and(|since| since.elapsed() >= ALONE_AFTER)
     }
 
     /// Sends until the next report has come. Nothing is lost where this is dropped.

@@ -2,7 +2,7 @@
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
-use autoradio_policy::sender_messages::{Address, Report};
+use autoradio_policy::sender_messages::{Address, Report, SenderOptions};
 use autoradio_process::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use tokio::{
@@ -214,11 +214,19 @@ impl Sending {
             self.problem = "the line is slower than the stream".into();
         }
         let has_news = !stream.backlog.is_taken() || stream.fed.elapsed() < STALLED || stream.has_ended;
-        let is_well = self.link.as_ref().is_some_and(|link| link.trouble().is_none() || link.ended.is_some());
+        let working = self.link.as_ref().filter(|link| !link.is_silent() || link.ended.is_some());
+        let is_well = working.is_some_and(|link| !link.is_cut_off() || link.ended.is_some());
+        if working.is_none() && self.dialer.sender_options.needs_majority {
+            // Any node will do now.
+            (self.dialing, self.dialer.sender_options.needs_majority) = (None, false);
+        }
         if is_well || !has_news || self.dialing.is_some() || Instant::now() < self.next_dial {
             return;
         }
-        match self.nodes.in_order() {
+        let (is_live, needs_majority) = (self.kind != Kind::File, working.is_some());
+        self.dialer.sender_options = SenderOptions { is_live, is_resumed: self.has_begun, needs_majority };
+        let is_other = |node: &Address| working.is_none_or(|link| link.address.at != node.at);
+        match self.nodes.in_order().into_iter().filter(is_other).collect::<Vec<_>>() {
             nodes if nodes.is_empty() => self.look_up_again(),
             nodes => self.dialing = Some(Box::pin(self.dialer.clone().dial(nodes, stream.station.clone()))),
         }
@@ -253,10 +261,9 @@ impl Sending {
     }
 
     fn status(&mut self) -> Status {
-        let trouble = self.link.as_ref().map(Link::trouble);
-        let (state, problem) = match trouble {
-            Some(None) => (if self.waits { State::Waiting } else { State::OnAir }, String::new()),
-            Some(Some(trouble)) => (State::Connecting, format!("{}: {trouble}", self.node)),
+        let (state, problem) = match &self.link {
+            Some(link) if link.is_silent() => (State::Connecting, format!("{}: it says nothing", self.node)),
+            Some(_) => (if self.waits { State::Waiting } else { State::OnAir }, String::new()),
             None if self.streams.first().is_some() => (State::Connecting, self.problem.clone()),
             None => (State::Idle, self.streams.problem.clone()),
         };

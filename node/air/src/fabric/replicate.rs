@@ -12,7 +12,7 @@ use std::{
 };
 
 use autoradio_cluster::peer::Lane;
-use autoradio_machine::{MountName, NodeId, hex_id};
+use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::{EpochStart, LogError, Position};
 use autoradio_policy::{
     followers::{Followed, upstreams},
@@ -26,6 +26,7 @@ use tonic::{Status, Streaming};
 
 use super::{
     epoch_tail::furthest,
+    fork::has_other_headers,
     wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
@@ -33,6 +34,8 @@ use crate::{context::Context, onair::LiveMount};
 /// After so long without a frame the other nodes are asked whether one has more; only then this upstream is left. Ogg pages
 /// of slow streams come less often.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
+/// Frames of a working source arrive at least this often, besides the time that each plays.
+const ARRIVING_WITHIN: Duration = Duration::from_millis(400);
 /// Opening a stream to a node that lives takes a round trip.
 const OPEN_LIMIT: Duration = Duration::from_secs(1);
 /// How often it is looked at whether a copy keeps step with the others'.
@@ -71,7 +74,10 @@ struct Follower {
 fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<MountName, Follower>) {
     let view = ctx.view.now();
     followed.update(&view);
-    let desired = followed.desired_logs(&view, &ctx.on_air.with_listeners());
+    let mut needed = ctx.on_air.with_listeners();
+    // A waiting source takes over by the playout clock, which comes with the frames.
+    needed.extend(ctx.on_air.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
+    let desired = followed.desired_logs(&view, &needed);
     let sources: BTreeSet<_> =
         ctx.on_air.all().iter().filter(|l| l.source().is_some()).map(|l| l.name().clone()).collect();
     followers.retain(|name, follower| {
@@ -144,7 +150,12 @@ impl Feed {
         let mut client =
             ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
         let after = live.newest().map(position_to_wire);
-        let request = SubscribeRequest { mount: live.name().to_string(), after };
+        let request = SubscribeRequest {
+            mount: live.name().to_string(),
+            after,
+            lead_us: live.lead_us(),
+            created: live.created(),
+        };
         let opened = tokio::time::timeout(OPEN_LIMIT, client.subscribe(request)).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
         Ok(Self { stream })
@@ -164,9 +175,8 @@ async fn copy_from(
 ) -> Result<Option<NodeId>, Status> {
     let mut feed = Feed::open(ctx, live, node).await?;
     let mut views = ctx.view.watch();
-    let origin =
-        |ctx: &Context| ctx.view.now().catalog.origins.get(live.name()).map(|claim| (claim.epoch, claim.origin.node));
-    let at_start = origin(ctx);
+    let claim = |ctx: &Context| ctx.view.now().catalog.origins.get(live.name()).cloned();
+    let mut followed = claim(ctx);
     // Not begun anew by whatever else happens, or it would never end among many nodes.
     let mut ahead = Box::pin(ahead(ctx, live));
     let (mut looks, mut reported) = (tokio::time::interval(LOOK_EVERY), None);
@@ -196,9 +206,11 @@ async fn copy_from(
             }
             changed = views.changed() => {
                 changed.map_err(|_| Status::cancelled("the node stops"))?;
-                let now = origin(ctx);
-                // A new origin: go to it directly, rather than to whoever copies from it.
-                if now != at_start && now.is_some_and(|(_, holder)| holder != node) {
+                let Some(claim) = claim(ctx).filter(|claim| Some(claim.epoch) != followed.as_ref().map(|it| it.epoch)) else { continue };
+                if claim.origin.node == node {
+                    followed = Some(claim);
+                } else if !followed.as_ref().is_some_and(|followed| will_be_contested(live, followed, &claim)) {
+                    // A new origin: go to it directly, rather than to whoever copies from it.
                     return Ok(None);
                 }
             }
@@ -210,6 +222,15 @@ async fn copy_from(
             }
         }
     }
+}
+
+/// Whether a new claim has a lower priority than the source whose frames still arrive. It comes from the other side of a partition,
+/// and that source is about to take the mount back.
+fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
+    let frame = live.player_buffer(None).frame;
+    new.origin.priority < followed.origin.priority
+        && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
+        && live.silent_for().is_some_and(|silent| silent < ARRIVING_WITHIN + frame)
 }
 
 /// The node that has more, asked for after a silence.
@@ -229,6 +250,13 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         content_type: batch.content_type,
         continues: batch.continues.map(position_from_wire),
     };
+    let header = batch.header.and_then(from_wire);
+    if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
+        tracing::warn!(mount = %live.name(), "the stream continues with other headers than this node has sent; its listeners must reconnect");
+        ctx.on_air.discard(live);
+        return Err(Status::aborted("the log has other headers"));
+    }
+    let last_position = last.position;
     match live.begin_epoch(start) {
         // Frames that are here already, from an epoch that is over.
         Err(LogError::StaleEpoch { .. }) => return Ok(()),
@@ -240,11 +268,15 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         live.catch_up(live.reported_end(&ctx.view.now()));
     }
     live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
-    live.prepare(batch.header.and_then(from_wire), batch.title).map_err(unusable)?;
+    live.prepare(header, batch.title).map_err(unusable)?;
     live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
     let mut lost = 0;
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
     let appended = live.append_marked(frames, &marks, Some(&mut lost));
+    if live.newest() == Some(last_position) {
+        live.set_lead_us(batch.lead_us.unwrap_or(0));
+        live.set_ends_with_fallback(batch.is_fallback);
+    }
     if lost > 0 {
         tracing::warn!(mount = %live.name(), lost, "frames that no node keeps any more were passed over");
         ctx.metrics.frames_lost_total.inc_by(lost);

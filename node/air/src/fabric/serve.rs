@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
+use super::fork;
 use super::wire::{
     mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, title_to_wire, to_wire,
 };
@@ -50,13 +51,24 @@ impl Fabric {
 #[tonic::async_trait]
 impl FabricService for Fabric {
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status> {
-        let live = self.live(&request.mount)?.ok_or_else(|| Status::not_found("no log of that mount here"))?;
+        let is_same_mount = |live: &Arc<LiveMount>| request.created == 0 || request.created == live.created();
+        let live = self
+            .live(&request.mount)?
+            .filter(is_same_mount)
+            .ok_or_else(|| Status::not_found("no log of that mount here"))?;
         let (sender, receiver) = mpsc::channel(BATCHES_MAX);
         let stop = self.ctx.stop.clone();
         let after = request.after.map(position_from_wire);
         self.ctx.tasks.spawn(async move {
+            let resumed = async {
+                let after = match after.zip(request.lead_us) {
+                    Some((after, lead_us)) => Some(fork::resume_after(&live, after, lead_us).await),
+                    None => after,
+                };
+                copy(&live, after, &sender).await;
+            };
             tokio::select! {
-                () = copy(&live, after, &sender) => {}
+                () = resumed => {}
                 () = sender.closed() => {}
                 () = stop.cancelled() => {}
             }
@@ -122,7 +134,15 @@ async fn copy(live: &LiveMount, mut after: Option<Position>, sender: &mpsc::Send
                 }
                 other => other,
             }?;
-            Ok::<_, LogError>((frames.last().map(|frame| frame.position), batches(log, frames, first)))
+            let last = frames.last().map(|frame| frame.position);
+            let mut batches = batches(log, frames, first);
+            for batch in &mut batches {
+                let unsent_us =
+                    batch.frames.last().map_or(0, |it| log.audio_us_after(Position { epoch: it.epoch, seq: it.seq }));
+                (batch.lead_us, batch.is_fallback) =
+                    (live.lead_us().map(|lead| lead - unsent_us), live.ends_with_fallback());
+            }
+            Ok::<_, LogError>((last, batches))
         });
         let (last, batches) = match read {
             Ok(read) => read,
@@ -163,10 +183,8 @@ fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
                 content_type: start.as_ref().map_or_else(String::new, |s| s.content_type.clone()),
                 continues: start.and_then(|s| s.continues).map(position_to_wire),
                 title: (first && batches.is_empty()).then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
-                frames: Vec::new(),
                 progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
-                marks: Vec::new(),
-                end: None,
+                ..FrameBatch::default()
             });
         }
         let batch = batches.last_mut().expect("one was pushed for the first frame");

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, Fallback, FileName, Mount, MountName};
+use autoradio_policy::fallback::is_programme;
 
 use crate::mount_index::{Dependents, Mounts, changes};
 
@@ -39,10 +40,10 @@ impl Candidates {
         }
         self.mounts = catalog.mounts.clone();
         let has_fallback = |name: &&MountName| self.mounts.get(*name).is_some_and(|mount| !mount.fallback.is_empty());
-        let with_source = catalog.origins.iter().filter(|(_, claim)| !claim.origin.is_fallback());
+        let with_programme = catalog.origins.iter().filter(|(_, claim)| is_programme(claim));
         let mut in_use: BTreeSet<MountName> =
             catalog.origins.keys().chain(logs).filter(has_fallback).cloned().collect();
-        in_use.extend(with_source.flat_map(|(name, _)| self.by_fallback_mount.of(name)).cloned());
+        in_use.extend(with_programme.flat_map(|(name, _)| self.by_fallback_mount.of(name)).cloned());
         in_use.extend(self.with_rendition.iter().cloned());
         due.extend(in_use.iter().cloned());
         self.in_use = in_use;
@@ -91,7 +92,7 @@ mod tests {
     }
 
     fn claim(priority: i32) -> Claim {
-        Claim { epoch: 1, origin: Arc::new(Origin { priority, ..Origin::default() }) }
+        Claim { epoch: 1, origin: Arc::new(Origin { priority, user_agent: "silence".into(), ..Origin::default() }) }
     }
 
     #[test]
@@ -110,7 +111,7 @@ mod tests {
         catalog.origins.insert(name(50), claim(0));
         assert_eq!(candidates.poll(&catalog, empty()), [name(49), name(50)].into());
         catalog.origins.insert(name(49), claim(FALLBACK_PRIORITY));
-        assert_eq!(candidates.poll(&catalog, empty()), [name(49), name(50)].into(), "a fallback is not a source");
+        assert_eq!(candidates.poll(&catalog, empty()), [name(49), name(50)].into(), "silence is not a programme");
         catalog.origins.clear();
         assert_eq!(candidates.poll(&catalog, empty()).len(), 2, "the end of a claim is seen");
         assert!(candidates.poll(&catalog, empty()).is_empty());

@@ -3,6 +3,8 @@
 
 mod candidates;
 mod feed;
+mod gaps;
+mod mount_reader;
 mod playlist;
 mod reconciler;
 mod render;
@@ -13,6 +15,7 @@ mod silence_check;
 mod stand_in;
 mod vacancy;
 
+pub(crate) use self::gaps::FallbackFiller;
 pub use self::rendition_formats::RenditionFormats;
 use crate::origin::Claims;
 

@@ -2,12 +2,13 @@
 
 use std::{collections::VecDeque, io, time::Duration};
 
-use autoradio_machine::{FileName, MountName, Value};
-use autoradio_media::{Format, Parser};
+use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
+use autoradio_media::{Cut, Format, FrameKind, Parser, Progress};
 use bytes::Bytes;
+use tokio::task::spawn_blocking;
 
 use super::{feed::Piece, renditions::ready};
-use crate::{context::Context, onair::LiveMount};
+use crate::{context::Context, origin::Count};
 
 /// What is parsed at once: a quarter of a second at 128 kbit/s.
 const STEP_BYTES: usize = 4_096;
@@ -47,68 +48,134 @@ impl Unplayed {
     }
 }
 
-/// Plays the files that the mount has at the end of each.
+/// One file that is being played.
+struct Track {
+    content: ContentId,
+    parser: Parser,
+    left: Unplayed,
+    /// Frames that are parsed, but not played yet.
+    parsed: VecDeque<Cut>,
+    /// How many frames have been played or skipped.
+    count: u64,
+    /// The headers to play first after a skip.
+    header: Option<Cut>,
+}
+
+impl Track {
+    fn new((made, pieces): (Rendition, Vec<Value>)) -> Self {
+        let (parser, left) = (Parser::new(&made.content_type), Unplayed::new(pieces));
+        Self { content: made.file.content, parser, left, parsed: VecDeque::new(), count: 0, header: None }
+    }
+
+    /// The next frame, without taking it; `None` at the end.
+    fn peek(&mut self) -> io::Result<Option<&Cut>> {
+        while self.parsed.is_empty() && !self.left.is_empty() {
+            self.parsed.extend(self.parser.push(&self.left.step()?));
+            if self.left.is_empty() {
+                self.parsed.extend(self.parser.finish());
+            }
+        }
+        Ok(self.parsed.front())
+    }
+
+    fn next(&mut self) -> io::Result<Option<Cut>> {
+        self.count += u64::from(self.peek()?.is_some());
+        Ok(self.parsed.pop_front())
+    }
+
+    /// Skips `count` frames, and then to a join point. This reads the file up to there.
+    fn skip(mut self, count: u64) -> io::Result<Self> {
+        while let Some(kind) = self.peek()?.map(|cut| cut.kind)
+            && (self.count < count || kind == FrameKind::Continue)
+        {
+            self.header = self.next()?.filter(|_| kind == FrameKind::Header).or(self.header);
+        }
+        Ok(self)
+    }
+}
+
+/// Plays the mount's files in turn. The list is read again at the end of each.
 pub(super) struct Playlist {
     ctx: Context,
     mount: MountName,
-    /// What all of them are in.
+    /// The format of all of them.
     format: Format,
-    /// The number of the one that plays, among the mount's files.
+    /// The index of the one that plays, among the mount's files.
     at: usize,
-    parser: Parser,
-    left: Unplayed,
+    track: Track,
     title: Option<String>,
 }
 
 impl Playlist {
-    /// Begins with the file of this number, if who listens to `live` can go on with it; with its MIME type.
-    pub(super) fn open(ctx: &Context, live: &LiveMount, at: usize, name: &FileName) -> Option<(String, Self)> {
-        let (made, pieces) = ready(ctx, live.name(), name, live.with_log(Format::of).as_ref())?;
-        let playlist = Self {
-            ctx: ctx.clone(),
-            mount: live.name().clone(),
-            format: ctx.rendition_formats.of(&made, &pieces)?,
-            at,
-            parser: Parser::new(&made.content_type),
-            left: Unplayed::new(pieces),
-            title: Some(name.title().to_owned()),
-        };
-        Some((made.content_type, playlist))
+    /// Begins with the file at this index, if it has been transcoded. Also returns its MIME type.
+    pub(super) fn open(ctx: &Context, mount: &MountName, at: usize, name: &FileName) -> Option<(String, Self)> {
+        let (made, pieces) = ready(ctx, mount, name, None)?;
+        let (format, content_type) = (ctx.rendition_formats.of(&made, &pieces)?, made.content_type.clone());
+        let (track, title) = (Track::new((made, pieces)), Some(name.title().to_owned()));
+        Some((content_type, Self { ctx: ctx.clone(), mount: mount.clone(), format, at, track, title }))
     }
 
-    /// The next frames: so long at least, or up to a file's end. `None` if there is no file any more, or it cannot be read.
-    pub(super) fn next(&mut self, least: Duration) -> Option<Vec<Piece>> {
-        if self.left.is_empty() {
-            self.turn()?;
-        }
-        let (mut pieces, mut length) = (Vec::from_iter(self.title.take().map(Piece::Title)), Duration::ZERO);
-        while length < least && !self.left.is_empty() {
-            // The store logs a failed read, and stops the node.
-            let mut cuts = self.parser.push(&self.left.step().ok()?);
-            if self.left.is_empty() {
-                cuts.extend(self.parser.finish());
+    pub(super) fn format(&self) -> &Format {
+        &self.format
+    }
+
+    /// Continues at a place that a playlist of this mount has recorded, if `place` is one.
+    pub(super) async fn seek(&mut self, place: Option<Progress>) {
+        let Some(place) = place else { return };
+        let Some((at, title, track)) = self.in_turn().find(|(.., track)| track.content == place.sender) else { return };
+        match spawn_blocking(move || track.skip(place.next)).await.unwrap_or_else(|error| Err(error.into())) {
+            Ok(track) => (self.at, self.title, self.track) = (at, Some(title), track),
+            Err(error) => {
+                tracing::warn!(mount = %self.mount, %error, "cannot resume the fallback's file; starting it again")
             }
-            pieces.extend(cuts.into_iter().map(Piece::Cut).inspect(|piece| length += piece.length()));
+        }
+    }
+
+    /// The next frames: at least `least`, or up to the end of a file. `None` if there is no file any more, or it cannot be read.
+    pub(super) fn next(&mut self, least: Duration) -> Option<Vec<Piece>> {
+        // The store logs a failed read, and stops the node.
+        if self.track.peek().ok()?.is_none() {
+            let (at, title, track) = self.in_turn().next()?;
+            (self.at, self.title, self.track) = (at, Some(title), track);
+        }
+        let first = self.title.take().map(Piece::Title).into_iter().chain(self.track.header.take().map(Piece::Cut));
+        let (mut pieces, mut length) = (Vec::from_iter(first), Duration::ZERO);
+        while length < least
+            && let Some(cut) = self.track.next().ok()?
+        {
+            length += Duration::from_micros(cut.duration_us.into());
+            let Track { content: sender, count, .. } = self.track;
+            pieces.extend([Piece::Place(Count { sender, before: count - 1, after: count }), Piece::Cut(cut)]);
         }
         Some(pieces)
     }
 
-    /// Goes on to the next file that is ready.
-    fn turn(&mut self) -> Option<()> {
-        let mount = self.ctx.raft.catalog().mounts.get(&self.mount).cloned()?;
-        let files: Vec<_> = mount.files().enumerate().collect();
-        let mut in_turn = files.iter().cycle().skip(self.at + 1).take(files.len());
-        let (at, name, (made, pieces)) = in_turn
-            .find_map(|(at, name)| Some((*at, name, ready(&self.ctx, &self.mount, name, Some(&self.format))?)))?;
-        (self.at, self.title) = (at, Some(name.title().to_owned()));
-        (self.parser, self.left) = (Parser::new(&made.content_type), Unplayed::new(pieces));
-        Some(())
+    /// The files that are ready in this format, from the next one on, each with its index and title.
+    fn in_turn(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
+        let settings = self.ctx.raft.catalog().mounts.get(&self.mount).cloned();
+        let files: Vec<_> = settings.iter().flat_map(|mount| mount.files().cloned().enumerate()).collect();
+        let (ctx, mount, format, count) = (self.ctx.clone(), self.mount.clone(), self.format.clone(), files.len());
+        let open = move |(at, name): (usize, FileName)| {
+            Some((at, name.title().to_owned(), Track::new(ready(&ctx, &mount, &name, Some(&format))?)))
+        };
+        files.into_iter().cycle().skip(self.at + 1).take(count).filter_map(open)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn skipped_track_continues_with_the_next_frame() {
+        let frame = |number: u8| [&[0xff, 0xfb, 0x90, 0x44][..], &[number; 413]].concat();
+        let file = autoradio_machine::StoredFile { content: 1, bytes: 0 };
+        let made = Rendition { of: file, file, content_type: "audio/mpeg".into() };
+        let track = Track::new((made, vec![Value::Resident((1..=100).flat_map(frame).collect())]));
+        let mut track = track.skip(60).unwrap();
+        let rest: Vec<u8> = std::iter::from_fn(|| track.next().unwrap()).map(|cut| cut.data[4]).collect();
+        assert_eq!(rest, Vec::from_iter(61..=100));
+    }
 
     #[test]
     fn pieces_of_any_length_are_played_whole_and_in_order() {

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Catalog, Fallback, Mount, MountName};
-use autoradio_policy::{ClusterView, fallback};
+use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
+use autoradio_policy::{ClusterView, fallback, relay};
 use tokio::{
     task::JoinHandle,
     time::{Instant, MissedTickBehavior, interval},
@@ -12,7 +12,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
     candidates::Candidates,
-    stand_in::stand_in,
+    stand_in::{Outage, stand_in},
     vacancy::{Vacancy, VacancyClock},
 };
 use crate::{context::Context, origin::Claims};
@@ -24,6 +24,20 @@ const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
 /// The second node waits so much longer than the first, the third twice as much: one claim is enough.
 const APART: Duration = Duration::from_millis(400);
 
+/// A longer time between two polls means that this process was paused. Sources and peers then get as long to deliver their backlog.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The pause after a fallback has ended or could not begin, in which a source can take the slot.
+const RETRY_AFTER: Duration = Duration::from_millis(300);
+
+/// The state of one mount that has a fallback.
+#[derive(Default)]
+struct Watch {
+    clock: VacancyClock,
+    /// From the last fallback's claim, whichever node held it.
+    outage: Outage,
+    not_before: Duration,
+}
+
 /// A node that stands in for a source.
 struct StandIn {
     task: JoinHandle<()>,
@@ -33,7 +47,10 @@ struct StandIn {
 #[derive(Default)]
 struct Reconciler {
     candidates: Candidates,
-    clocks: BTreeMap<MountName, VacancyClock>,
+    watches: BTreeMap<MountName, Watch>,
+    /// The time of the last poll, and of the last pause's end.
+    polled: Duration,
+    woke: Duration,
     running: BTreeMap<MountName, StandIn>,
 }
 
@@ -65,27 +82,45 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
 impl Reconciler {
     fn poll(&mut self, claims: &Claims, catalog: &Catalog, stop: &CancellationToken) {
         let ctx = claims.context();
-        let (view, logs, now) = (ctx.view.now(), ctx.on_air.all(), ctx.on_air.clock().now());
+        let (view, logs, now) = (ctx.view.now(), ctx.on_air.all(), ctx.on_air.clock().total());
+        if now >= std::mem::replace(&mut self.polled, now) + PAUSE_MIN {
+            self.woke = now;
+        }
         self.running.retain(|_, stand_in| !stand_in.task.is_finished());
         for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
-            let Some(mount) = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty()) else {
-                self.clocks.remove(&name);
+            let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
+            ctx.on_air.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
+            let Some(mount) = mount else {
+                self.watches.remove(&name);
                 self.running.remove(&name);
                 continue;
             };
-            let (clock, after) = (self.clocks.entry(name.clone()).or_default(), fallback::after(mount));
+            let watch = self.watches.entry(name.clone()).or_default();
+            if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_fallback()) {
+                watch.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
+            }
             if self.running.contains_key(&name) {
-                clock.stands_in(after, now);
+                (watch.clock, watch.not_before) = (VacancyClock::default(), now + RETRY_AFTER);
                 continue;
             }
-            let Some(vacant) = clock.look(Vacancy::of(ctx, &view, catalog, &name), now) else { continue };
-            if !self.candidates.has_rendition(&name) && !has_stream_to_play(ctx, &view, catalog, &name, mount) {
-                clock.has_nothing_to_play(after);
-            } else if fallback::turn(&view, &name).is_some_and(|turn| vacant >= after + APART * turn) {
-                clock.stands_in(after, now);
+            let vacancy = Vacancy::of(ctx, &view, catalog, (&name, mount));
+            let Some((overdue, Vacancy { cause, .. })) = watch.clock.overdue(vacancy, now).zip(vacancy) else {
+                continue;
+            };
+            if now < watch.not_before.max(self.woke + PAUSE_MIN)
+                || !(self.candidates.has_rendition(&name) || has_stream_to_play(ctx, &view, catalog, &name, mount))
+            {
+                watch.clock.restart_turns();
+            } else if cause.is_local()
+                || relay::turn(&view, &name, cause.suspect()).is_some_and(|turn| overdue >= APART * turn)
+            {
+                let since_ms = Some(ctx.peers.keyring().time().now_ms());
+                let outage = cause
+                    .reason()
+                    .map_or_else(|| watch.outage.clone(), |reason| Outage { since_ms, reason: reason.into() });
                 let (claims, stop) = (claims.clone(), stop.child_token());
                 let own = (name.clone(), stop.clone());
-                let task = ctx.tasks.spawn(async move { stand_in(&claims, &own.0, own.1).await });
+                let task = ctx.tasks.spawn(async move { stand_in(&claims, &own.0, (cause, outage), own.1).await });
                 self.running.insert(name, StandIn { task, _stop: stop.drop_guard() });
             }
         }
@@ -95,7 +130,7 @@ impl Reconciler {
 /// Whether one of the mount's fallbacks other than a file may have audio. Silence needs a log that shows the format.
 fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
     mount.fallback.iter().any(|fallback| match fallback {
-        Fallback::Mount(other) => fallback::has_source(view, catalog, other),
+        Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),
         Fallback::Silence => ctx.on_air.get(name).is_some_and(|live| live.newest().is_some()),
         Fallback::File(_) => false,
     })

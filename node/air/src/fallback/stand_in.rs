@@ -1,11 +1,11 @@
-//! Stands in for a mount's source, until one comes.
+//! Plays a mount's fallbacks on this node until a source takes over.
 
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
-use autoradio_media::Format;
+use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
 use autoradio_policy::{
-    fallback::{DEAD_AIR, has_source},
+    fallback::{DEAD_AIR, has_audio_for},
     response_heads::Refuse,
 };
 use autoradio_process::backoff::jittered;
@@ -13,209 +13,225 @@ use autoradio_text::Title;
 use autoradio_watched::News;
 use tokio::{
     sync::mpsc,
-    time::{Instant, interval, sleep, timeout},
+    time::{Instant, interval, sleep},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    feed::{Feed, Piece},
+    feed::{Choice, Feed, Piece},
+    gaps::silence,
     renditions::ready,
+    vacancy::Cause,
 };
 use crate::{
     context::Context,
-    onair::{LiveMount, Seat, SourceHandle, SourceState},
-    origin::{Claims, Standing, Writer, claim, release},
+    onair::{LiveMount, Seat, SourceHandle},
+    origin::{Claims, Standing, Urgency, Writer, claim, release, take_slot},
 };
 
-/// How much of what players were not sent is made up for.
-const BEHIND_MAX: Duration = Duration::from_secs(10);
-/// How often it is looked whether there is a better fallback.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How long a source that fell silent is given to let its place go.
-const PLACE_LIMIT: Duration = Duration::from_secs(1);
-/// A source that is connected and sends nothing for so long is not heard any more: players have burst enough for less, and mobile lines
-/// often stand still for two seconds.
-const STALLED: Duration = Duration::from_millis(3_500);
-/// What changing over costs players of their buffers is given back with each fallback.
-const CHANGE: Duration = Duration::from_millis(500);
-/// A fallback that could not be had is tried again after so long.
+/// How often a better fallback is looked for.
+const POLL_EVERY: Duration = Duration::from_secs(1);
+/// The time for copying another mount's log to this node.
+const COPY_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A fallback that was passed over is tried again after this time.
 const PASSED_MAX: Duration = Duration::from_secs(60);
 
 /// Why one fallback ended.
 enum Over {
     /// A source has come, or the mount is gone.
     Source,
-    /// There is nothing more of it, or a better one; the mount is still claimed, by this epoch.
+    /// It has no more audio, or there is a better one. The mount is still claimed, with this epoch.
     Fallback(u64),
 }
 
-/// The fallback that is heard.
-struct Heard {
-    which: Fallback,
-    content_type: String,
-    /// Whether a source is there all the while, whose sound is silent.
-    for_dead_air: bool,
-    /// Those that are preferred to it, and could not be had.
+/// Since when and why the mount has had no source. It outlasts a change of fallback, and of the node that plays it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outage {
+    pub(super) since_ms: Option<u64>,
+    pub(super) reason: String,
+}
+
+/// The fallback that is playing.
+struct Playing {
+    fallback: Fallback,
+    /// Those that are listed before it, and were passed over.
     passed: Vec<Fallback>,
     since: Instant,
 }
 
-/// Whether a source that is connected here is not heard any more. In FLAC silence takes no bytes, and that of a concert is its own.
-pub(super) fn has_stalled(live: &LiveMount, source: SourceState) -> bool {
-    source.is_dead_air || (source.idle >= STALLED && !live.codec().contains("flac"))
-}
-
-/// Lets the mount's fallbacks be heard, the best that there is, until a source comes.
-pub(super) async fn stand_in(claims: &Claims, name: &MountName, stop: CancellationToken) {
+/// Plays the best of the mount's fallbacks until a source comes.
+pub(super) async fn stand_in(
+    claims: &Claims,
+    name: &MountName,
+    (cause, outage): (Cause, Outage),
+    stop: CancellationToken,
+) {
     let ctx = claims.context();
     let live = ctx.on_air.open(name, &ctx.raft.catalog());
-    let mut held = None;
-    let for_dead_air = live.source().is_some_and(|source| source.is_dead_air);
+    let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
-        let there = there(ctx, &live, &mount);
-        let behind = live.silent_for().map_or(Duration::ZERO, |silent| (silent + CHANGE).min(BEHIND_MAX));
-        let Some((which, content_type, feed)) = Feed::open(ctx, &live, &mount, behind).await else {
-            // Nobody is heard: others may have more luck, or this node later.
+        let available = available(ctx, &live, &mount);
+        let Some(choice) = Choice::best(ctx, &live, &mount, COPY_TIMEOUT).await else {
+            // Another node may be able to play one, or this node later.
             if let Some(epoch) = held {
                 release(ctx, name.clone(), epoch);
             }
-            sleep(jittered(LOOK_EVERY)).await;
+            sleep(jittered(POLL_EVERY)).await;
             return;
         };
-        // A source that may come to life again must not lose its place for nothing.
-        if !claims.are_possible() {
+        // A stalled source must not lose its slot for nothing, nor after it has recovered.
+        let has_recovered =
+            cause == Cause::Stalled && held.is_none() && live.deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
+        if !claims.are_possible() || has_recovered {
             return;
         }
-        let Some(handle) = place(&live, &stop).await else { return };
-        // Those before it were passed over, and would be again.
-        let passed = there.into_iter().take_while(|other| *other != which).collect();
-        let carried = carry(
-            claims,
-            &live,
-            handle,
-            Heard { which, content_type, for_dead_air, passed, since: Instant::now() },
-            feed,
-        );
-        match carried.await {
+        let (titles, _) = mpsc::channel(1);
+        let seat =
+            Seat { priority: FALLBACK_PRIORITY, titles, stop: stop.child_token(), aside: CancellationToken::new() };
+        let Some(handle) = take_slot(&live, &seat, || live.displace(|source| Some(source.epoch) == displaced)).await
+        else {
+            return;
+        };
+        let origin = Origin {
+            node: ctx.raft.node_id(),
+            content_type: choice.content_type.clone(),
+            source: if cause == Cause::DeadAir { DEAD_AIR } else { "fallback" }.into(),
+            user_agent: choice.fallback.to_string(),
+            priority: FALLBACK_PRIORITY,
+            since_ms: outage.since_ms,
+            reason: outage.reason.clone(),
+            ..Origin::default()
+        };
+        let passed = available.into_iter().take_while(|other| *other != choice.fallback).collect();
+        let playing = Playing { fallback: choice.fallback.clone(), passed, since: Instant::now() };
+        match play(claims, &live, (handle, seat), (origin, playing), choice).await {
             Over::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
         }
     }
 }
 
-/// The place of this node's source: free, or of one that fell silent.
-async fn place(live: &Arc<LiveMount>, stop: &CancellationToken) -> Option<(SourceHandle, Seat)> {
-    let (titles, _) = mpsc::channel(1);
-    let seat = Seat { priority: FALLBACK_PRIORITY, titles, stop: stop.child_token(), aside: CancellationToken::new() };
-    let taken = async {
-        loop {
-            if let Some(handle) = live.take_source(&seat) {
-                return Some(handle);
-            }
-            if live.source().is_some_and(|source| !has_stalled(live, source)) {
-                return None;
-            }
-            live.displace(|source| source.is_dead_air || source.idle >= STALLED);
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    Some((timeout(PLACE_LIMIT, taken).await.ok()??, seat))
-}
-
-/// Claims the mount for one fallback, and puts it into the log.
-async fn carry(
+/// Claims the mount for one fallback, and writes it to the log.
+async fn play(
     claims: &Claims,
     live: &Arc<LiveMount>,
     (handle, seat): (SourceHandle, Seat),
-    heard: Heard,
-    mut feed: Feed,
+    (origin, playing): (Origin, Playing),
+    mut choice: Choice,
 ) -> Over {
-    let (ctx, Heard { which, content_type, .. }) = (claims.context(), &heard);
-    let origin = Origin {
-        node: ctx.raft.node_id(),
-        content_type: content_type.clone(),
-        source: if heard.for_dead_air { DEAD_AIR } else { "fallback" }.into(),
-        user_agent: which.to_string(),
-        priority: FALLBACK_PRIORITY,
-        ..Origin::default()
-    };
+    let ctx = claims.context();
     let begun = async {
-        let held = claim(claims, live, &origin).await?;
-        tracing::info!(mount = %live.name(), epoch = held.epoch, "no source: {which} is heard");
-        Ok::<_, Refuse>(Writer::start(claims, live, handle, origin.clone(), held).await)
+        let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
+        tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: {} is heard", playing.fallback);
+        let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
+        begin(ctx, live, &mut writer, &mut choice).await;
+        Ok::<_, Refuse>(writer)
     };
     let begun = tokio::select! {
         begun = begun => begun,
-        // A claim that was made all the same is the source's to take over.
+        // If the claim was made, the source takes it over.
         () = seat.aside.cancelled() => return Over::Source,
         () = seat.stop.cancelled() => return Over::Source,
     };
     let mut writer = match begun {
         Ok(writer) => writer,
         Err(refuse) => {
-            tracing::debug!(mount = %live.name(), "no fallback from here: {}", refuse.text());
+            tracing::debug!(mount = %live.name(), "no fallback from this node: {}", refuse.text());
             return Over::Source;
         }
     };
-    writer.begin(content_type);
     let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
-    let mut looks = interval(LOOK_EVERY);
+    let (mut polls, mut trend, is_timed) =
+        (interval(POLL_EVERY), LeadTrend::default(), is_timed(&choice.format.describe()));
     let over = loop {
         tokio::select! {
             biased;
             () = seat.aside.cancelled() => return Over::Source,
             () = seat.stop.cancelled() => break Over::Source,
-            pieces = feed.next() => match pieces {
-                Some(pieces) => take(&mut writer, pieces),
-                None => break Over::Fallback(writer.epoch()),
-            },
-            _ = looks.tick() => if heard.is_over(ctx, live) { break Over::Fallback(writer.epoch()) },
+            _ = polls.tick() => if playing.is_over(ctx, live) { break Over::Fallback(writer.epoch()) },
+            pieces = choice.feed.next(live) => {
+                let Some(pieces) = pieces else { break Over::Fallback(writer.epoch()) };
+                write(&mut writer, pieces);
+                if !is_timed {
+                    live.set_lead_us(0);
+                } else if trend.record(live.playout_time(), live.lead_us().unwrap_or(0)).is_some() {
+                    // The other mount has gaps of its own. Starting again fills them.
+                    break Over::Fallback(writer.epoch());
+                }
+            }
             Ok(()) = catalogs.changed() => {}
             Ok(()) = leases.changed() => {}
         }
+        // After a pause of this process, players have run dry.
+        live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
         match writer.standing(&catalogs.latest(), leases.latest()) {
             Standing::Held => {}
-            Standing::Deleted | Standing::Overtaken(_) => return Over::Source,
-            Standing::Lost => {
-                if writer.claim_anew().await.is_err() {
-                    return Over::Source;
-                }
-            }
+            Standing::Lost if writer.claim_again().await.is_ok() => {}
+            Standing::Deleted | Standing::Overtaken(_) | Standing::Lost => return Over::Source,
         }
     };
-    // The next one claims the mount over this.
+    // The next fallback replaces the claim instead.
     if matches!(over, Over::Source) {
         release(ctx, live.name().clone(), writer.epoch());
     }
     over
 }
 
-fn take(writer: &mut Writer, pieces: Vec<Piece>) {
+/// Begins the epoch, with the feed placed so that it repays the deficit.
+async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
+    let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
+    if live.lead_us().is_none() {
+        // The first listeners need a burst.
+        live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).least));
+    }
+    live.limit_deficit(settings.as_deref());
+    if !choice.is_compatible {
+        tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot follow are disconnected", choice.format.describe());
+    }
+    writer.begin(&choice.content_type);
+    writer.handle().set_codec(choice.format.describe());
+    let missing = choice.feed.seek(live, live.deficit().unwrap_or_default()).await;
+    if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {
+        let cuts = if writer.continues_stream() { silence(live, missing) } else { Vec::new() };
+        if cuts.is_empty() {
+            live.with_playout_clock(|clock, now| clock.advance(now, micros(missing)));
+        } else {
+            writer.push(cuts);
+            writer.restart_splice();
+        }
+    }
+}
+
+fn write(writer: &mut Writer, pieces: Vec<Piece>) {
     writer.handle().received();
     for piece in pieces {
         match piece {
             Piece::Cut(cut) => writer.push([cut]),
             Piece::Title(title) => writer.title(&Title::decode(title.as_bytes())),
+            Piece::Place(count) => writer.count(count),
         }
     }
 }
 
-/// The mount's fallbacks that have something to be heard now.
-fn there(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
+/// The mount's fallbacks that have audio now.
+fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
-    let is_there = |fallback: &&Fallback| match fallback {
-        Fallback::Mount(other) => has_source(&view, &catalog, other),
-        Fallback::File(name) => ready(ctx, live.name(), name, live.with_log(Format::of).as_ref()).is_some(),
+    let has_audio = |fallback: &&Fallback| match fallback {
+        Fallback::Mount(other) => has_audio_for(&view, &catalog, other, live.name()),
+        Fallback::File(name) => ready(ctx, live.name(), name, None).is_some(),
         Fallback::Silence => true,
     };
-    mount.fallback.iter().filter(is_there).cloned().collect()
+    mount.fallback.iter().filter(has_audio).cloned().collect()
 }
 
-impl Heard {
-    /// Whether there is a better one now, or this is none any more.
+impl Playing {
+    /// Whether a better fallback has audio now, or this one has none.
     fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
         let is_passed = |other: &Fallback| self.since.elapsed() < PASSED_MAX && self.passed.contains(other);
-        there(ctx, live, &mount).into_iter().find(|other| !is_passed(other)).is_none_or(|best| best != self.which)
+        available(ctx, live, &mount)
+            .into_iter()
+            .find(|other| !is_passed(other))
+            .is_none_or(|best| best != self.fallback)
     }
 }

@@ -1,77 +1,147 @@
-//! For how long a mount has been without a source.
+//! Decides when a mount's fallback is due.
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId};
+use autoradio_media::playout::PlayerBuffer;
 use autoradio_policy::{ClusterView, fallback, fitness::is_alive};
 
-use super::stand_in::has_stalled;
-use crate::context::Context;
+use crate::{context::Context, onair::LiveMount};
 
-/// Whether somebody sends to a mount.
-#[derive(Clone, Copy)]
-pub(super) enum Vacancy {
-    /// Somebody does.
-    None,
-    /// Nothing came for so long.
-    For(Duration),
-    /// Nobody does, for as long as that is seen.
-    Seen,
+/// Asking an unreachable holder, and waiting for its last frames, takes about this long. So it begins that much earlier.
+const ASK_TIME: Duration = Duration::from_millis(700);
+/// The deficit at which a fallback is taken over from a node that may have died, besides the length of a frame.
+const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
+
+/// Why a mount needs its fallback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    NeverConnected,
+    Disconnected,
+    /// The source is connected to this node, and too far behind.
+    Stalled,
+    /// The source's connection to this node has broken. A sender comes back with what is missing.
+    Interrupted,
+    DeadAir,
+    Unreachable(NodeId),
+    /// The node that played the fallback has stopped, or may have died.
+    FallbackEnded(Option<NodeId>),
+}
+
+impl Cause {
+    /// The text for [`autoradio_machine::Origin::reason`]; `None` if that of the previous fallback still holds.
+    pub(super) fn reason(self) -> Option<&'static str> {
+        Some(match self {
+            Self::NeverConnected => "no source has connected",
+            Self::Disconnected | Self::Interrupted => "the source disconnected",
+            Self::Stalled => "the source stalled",
+            Self::DeadAir => "the source is silent",
+            Self::Unreachable(_) => "the source's node is unreachable",
+            Self::FallbackEnded(_) => return None,
+        })
+    }
+
+    /// Whether only this node knows of it, so that it does not wait for its turn.
+    pub(super) fn is_local(self) -> bool {
+        matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
+    }
+
+    /// The node that has no turn.
+    pub(super) fn suspect(self) -> Option<NodeId> {
+        match self {
+            Self::Unreachable(node) | Self::FallbackEnded(Some(node)) => Some(node),
+            _ => None,
+        }
+    }
+
+    /// The deficit at which the fallback is due. `after` is the mount's `--fallback-after`.
+    fn limit(self, after: Option<Duration>, buffer: PlayerBuffer) -> Duration {
+        let stall_limit = buffer.stall_limit().max(after.unwrap_or_default());
+        match self {
+            Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::AFTER.min(stall_limit)),
+            Self::Stalled | Self::Interrupted => stall_limit,
+            Self::Unreachable(_) => stall_limit.saturating_sub(ASK_TIME),
+            Self::FallbackEnded(Some(_)) => HANDOFF_DEFICIT + buffer.frame,
+            Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
+        }
+    }
+}
+
+/// A mount that may need its fallback.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Vacancy {
+    pub(super) cause: Cause,
+    /// The audio that listeners have missed; `None` if this node has no clock for the mount.
+    deficit: Option<Duration>,
+    limit: Duration,
 }
 
 impl Vacancy {
-    pub(super) fn of(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Self {
-        let Some(claim) = catalog.origins.get(name) else { return Self::Seen };
+    /// `None` if the mount has a programme that another node or the source itself keeps going.
+    pub(super) fn of(
+        ctx: &Context,
+        view: &ClusterView,
+        catalog: &Catalog,
+        (name, mount): (&MountName, &Mount),
+    ) -> Option<Self> {
         let live = ctx.on_air.get(name);
-        if claim.origin.node != view.me {
-            if is_alive(view, claim.origin.node) || fallback::is_heard(view, name, claim.epoch) {
-                return Self::None;
+        let source = live.as_ref().and_then(|live| live.source());
+        // The clock of a log that lags says nothing about the mount.
+        let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
+        let deficit = current.and_then(|live| live.deficit());
+        let cause = match (source, catalog.origins.get(name)) {
+            // It is making its claim.
+            (Some(source), _) if source.epoch == 0 => return None,
+            (Some(source), _) if source.is_dead_air => Cause::DeadAir,
+            // In FLAC, silence takes no bytes.
+            (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
+            (Some(_), _) => Cause::Stalled,
+            (None, None) if current.is_some_and(|live| live.ends_with_fallback()) => Cause::FallbackEnded(None),
+            (None, None) if live.as_ref().is_some_and(|live| live.newest().is_some()) => Cause::Disconnected,
+            (None, None) => Cause::NeverConnected,
+            (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_fallback() => {
+                Cause::FallbackEnded(None)
             }
-            return live.and_then(|live| live.silent_for()).map_or(Self::Seen, Self::For);
-        }
-        // Its own source counts by what comes from it, and a claim that was left behind by nothing.
-        match live.and_then(|live| Some((live.source()?, live))) {
-            Some((source, live)) if !has_stalled(&live, source) => Self::None,
-            // That was waited for long enough, and no other node knows of it.
-            Some((source, _)) if source.is_dead_air => Self::For(Duration::MAX),
-            Some((source, _)) => Self::For(source.idle),
-            None => Self::Seen,
-        }
+            (None, Some(claim)) if claim.origin.node == view.me => Cause::Interrupted,
+            (None, Some(claim)) => {
+                let node = claim.origin.node;
+                let is_gone = match deficit {
+                    Some(_) => fallback::is_holder_suspect(view, name, claim),
+                    None => !is_alive(view, node) && !fallback::is_heard(view, name, claim.epoch),
+                };
+                is_gone.then_some(if claim.origin.is_fallback() {
+                    Cause::FallbackEnded(Some(node))
+                } else {
+                    Cause::Unreachable(node)
+                })?
+            }
+        };
+        let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
+        let buffer = live.map_or_else(|| LiveMount::usual_buffer(mount), |live| live.player_buffer(Some(mount)));
+        Some(Self { cause, deficit: deficit.or(source.map(|source| source.idle)), limit: cause.limit(after, buffer) })
     }
 }
 
-/// Counts one vacancy from its beginning, as listeners' hold does: a source that hung, and then left, was away all the while.
-#[derive(Default)]
+/// Times one vacancy.
+#[derive(Debug, Default)]
 pub(super) struct VacancyClock {
-    /// When it was looked at last, and how long it had lasted then.
-    last: Option<(Duration, Duration)>,
-    /// The most that the next look may count.
-    cap: Option<Duration>,
+    seen_since: Option<Duration>,
+    due_since: Option<Duration>,
 }
 
 impl VacancyClock {
-    /// How long it has lasted; `None` where there is a source.
-    pub(super) fn look(&mut self, vacancy: Vacancy, now: Duration) -> Option<Duration> {
-        let counted = self.last.map(|(at, lasted)| lasted.saturating_add(now.saturating_sub(at)));
-        let cap = self.cap.take().unwrap_or(Duration::MAX);
-        let lasted = match vacancy {
-            Vacancy::None => None,
-            Vacancy::For(time) => Some(time),
-            Vacancy::Seen => Some(counted.unwrap_or_default().min(cap)),
-        };
-        self.last = lasted.map(|lasted| (now, lasted));
-        lasted
+    /// How long the fallback has been due; `None` if it is not.
+    pub(super) fn overdue(&mut self, vacancy: Option<Vacancy>, now: Duration) -> Option<Duration> {
+        self.seen_since = vacancy.map(|_| self.seen_since.unwrap_or(now));
+        let seen_for = self.seen_since.map(|since| now.saturating_sub(since));
+        let is_due = vacancy.is_some_and(|it| it.deficit.or(seen_for) >= Some(it.limit));
+        self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
+        self.due_since.map(|since| now.saturating_sub(since))
     }
 
-    /// No fallback has audio. The count stops at `after`, so that the nodes still take turns when one gets audio much later.
-    pub(super) fn has_nothing_to_play(&mut self, after: Duration) {
-        self.cap = Some(after);
-    }
-
-    /// This node stands in, or tries to. When that ends, who asked for the place is given a moment to take it, or another stand-in
-    /// would be there first; not all of `after` again, which listeners are not held for.
-    pub(super) fn stands_in(&mut self, after: Duration, now: Duration) {
-        self.last = Some((now, after.saturating_sub(fallback::AFTER)));
+    /// No fallback has audio. The turns start again when one has.
+    pub(super) fn restart_turns(&mut self) {
+        self.due_since = None;
     }
 }
 
@@ -79,37 +149,46 @@ impl VacancyClock {
 mod tests {
     use super::*;
 
-    const fn s(seconds: u64) -> Duration {
-        Duration::from_secs(seconds)
+    const fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+
+    fn limits_ms(after_ms: Option<u64>, burst_ms: u64) -> [u128; 5] {
+        let buffer = PlayerBuffer { least: ms(burst_ms), most: ms(burst_ms), frame: Duration::ZERO };
+        let causes = [
+            Cause::Disconnected,
+            Cause::Stalled,
+            Cause::Unreachable(1),
+            Cause::FallbackEnded(Some(1)),
+            Cause::FallbackEnded(None),
+        ];
+        causes.map(|cause| cause.limit(after_ms.map(ms), buffer).as_millis())
     }
 
     #[test]
-    fn a_source_that_hung_before_it_left_was_away_since_its_last_frame() {
+    fn stall_is_tolerated_as_long_as_the_buffer_covers_it() {
+        assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_800, 1_200, 0]);
+        assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_800, 1_200, 0]);
+        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 800, 1_200, 0]);
+    }
+
+    #[test]
+    fn fallback_after_does_not_delay_a_fallback_that_was_playing() {
+        assert_eq!(limits_ms(Some(60_000), 5_000), [60_000, 60_000, 59_300, 1_200, 0]);
+    }
+
+    #[test]
+    fn vacancy_counts_by_the_deficit_or_else_from_when_it_was_seen() {
+        let vacancy = |deficit| Some(Vacancy { cause: Cause::Disconnected, deficit, limit: ms(2_000) });
         let mut clock = VacancyClock::default();
-        assert_eq!(clock.look(Vacancy::For(s(10)), s(100)), Some(s(10)));
-        assert_eq!(clock.look(Vacancy::Seen, s(101)), Some(s(11)));
-        assert_eq!(clock.look(Vacancy::Seen, s(135)), Some(s(45)));
-        assert_eq!(clock.look(Vacancy::None, s(136)), None);
-        assert_eq!(clock.look(Vacancy::Seen, s(140)), Some(s(0)), "the next one begins anew");
-    }
-
-    #[test]
-    fn nodes_take_turns_after_a_long_idle_time() {
-        let mut clock = VacancyClock::default();
-        clock.look(Vacancy::Seen, s(0));
-        clock.has_nothing_to_play(s(2));
-        assert_eq!(clock.look(Vacancy::Seen, s(1)), Some(s(1)));
-        clock.has_nothing_to_play(s(2));
-        assert_eq!(clock.look(Vacancy::Seen, s(3_600)), Some(s(2)));
-        assert_eq!(clock.look(Vacancy::Seen, s(3_601)), Some(s(3)));
-    }
-
-    #[test]
-    fn a_stand_in_that_ended_is_followed_by_the_next_within_two_seconds() {
-        for (after, again) in [(s(60), s(2)), (s(2), s(2)), (s(1), s(1))] {
-            let mut clock = VacancyClock::default();
-            clock.stands_in(after, s(100));
-            assert_eq!(clock.look(Vacancy::Seen, s(100) + again), Some(after));
-        }
+        assert_eq!(clock.overdue(vacancy(Some(ms(10_000))), ms(100)), Some(ms(0)));
+        assert_eq!(clock.overdue(vacancy(Some(ms(10_400))), ms(500)), Some(ms(400)));
+        clock.restart_turns();
+        assert_eq!(clock.overdue(vacancy(Some(ms(70_000))), ms(60_000)), Some(ms(0)));
+        assert_eq!(clock.overdue(None, ms(61_000)), None);
+        assert_eq!(
+            [62_000, 63_000, 64_000].map(|now| clock.overdue(vacancy(None), ms(now))),
+            [None, None, Some(ms(0))]
+        );
     }
 }

@@ -27,6 +27,7 @@ use crate::{
     context::Context,
     metrics::Counted,
     onair::{LiveMount, Order, Session},
+    origin::highest_epoch,
 };
 
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
@@ -77,11 +78,11 @@ pub(super) async fn serve(front: Front, mut request: Request, mount: MountName) 
     }
     let catalog = ctx.raft.catalog();
     let (live, _listening) = (ctx.on_air.open(&mount, &catalog), ctx.on_air.listen(&mount, &catalog));
-    let is_known = |after: &Position| after.epoch <= ctx.raft.catalog().revision.unsigned_abs();
+    let is_known = |after: &Position| after.epoch <= highest_epoch(ctx, &live);
     if after.is_some_and(|after| !is_known(&after)) {
         front.catch_up().await;
     }
-    // Epochs are revisions: one that is yet to come is of a cluster that was there before this one.
+    // No frame will follow an epoch that no reachable node knows. It is from a partition, or from an earlier cluster.
     let after = after.filter(is_known);
     let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
     let reader = match join(ctx, &live, after, packed).await {

@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use autoradio_machine::MountName;
 use autoradio_policy::{
     forwarded::Client,
-    sender_messages::{REPORT_EVERY_MS, Report, addresses},
+    sender_messages::{REPORT_EVERY_MS, Report, addresses, may_be_cut_off},
 };
 use autoradio_text::Title;
 use autoradio_watched::Watched;
@@ -76,7 +76,7 @@ async fn report(
     let mut count = 0;
     loop {
         ticks.tick().await;
-        let mut report = Report { alone: ctx.raft.watch_leader().value().is_none(), ..reports.value() };
+        let mut report = Report { alone: may_be_cut_off(&ctx.view.now()), ..reports.value() };
         if count % NODES_EVERY == 0 {
             let view = ctx.view.now();
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();

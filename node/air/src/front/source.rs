@@ -3,11 +3,12 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_media::playout::SourceKind;
 use autoradio_policy::{
     fitness::fitness,
     response_heads::{Refuse, SOURCE_CONTINUE, SOURCE_OK, refusal},
-    sender_messages::{SWITCHED, sender_of},
-    takeover::{is_same_sender, may_return},
+    sender_messages::{SWITCHED, SenderOptions, sender_of},
+    takeover::{has_moved, is_same_sender, may_return},
 };
 use autoradio_text::{Title, sanitize};
 use serde::{Deserialize, Serialize};
@@ -27,7 +28,7 @@ use crate::{
     context::Context,
     handover::Role,
     onair::{LiveMount, Seat, SourceHandle},
-    origin::{Body, Ended, Held, Login, Pump, SavedPump, release, seize},
+    origin::{Body, Ended, Held, Login, Pump, SavedPump, Urgency, release, seize},
     transcoders::Sending,
 };
 
@@ -38,6 +39,11 @@ const TITLES_MAX: usize = 16;
 const RECEIVE_BUFFER_BYTES: usize = 256 * 1024;
 /// How long the answer may take to be taken.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+
+/// With `sources-need-majority`, how long the leader's confirmation may take. An election fits into it.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
+/// A sender's connection that has delivered something this recently still works.
+const WORKING_WITHIN: Duration = Duration::from_millis(300);
 
 /// What a source says of the station, and not of its sound.
 const STATION: [&str; 5] = ["name", "description", "genre", "url", "public"];
@@ -50,7 +56,7 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
         liveness::watch_source(socket)?;
     }
     let admitted = admit(&front, &request, &mount).await;
-    let Admitted { live, seat, titles, origin, login, on_air, transcoder: _transcoder } = match admitted {
+    let Admitted { live, seat, titles, origin, login, start, transcoder: _transcoder } = match admitted {
         Ok(admitted) => admitted,
         Err(refuse) => {
             ctx.metrics.sources_refused_total.inc();
@@ -69,6 +75,8 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
         stream.flush().await
     })
     .await;
+    let is_covered = matches!(start, Start::Covered);
+    let on_air = if let Start::OnAir(handle, held) = start { Some((handle, held)) } else { None };
     let epoch = on_air.as_ref().map(|(_, held)| held.epoch);
     if !matches!(answered, Ok(Ok(()))) {
         if let Some(epoch) = epoch {
@@ -81,11 +89,21 @@ pub(super) async fn serve(front: Front, request: Request, mount: MountName) -> R
     let agent = head.user_agent();
     match epoch {
         Some(epoch) => tracing::info!(%mount, %from, agent, dj = origin.dj, epoch, "on air"),
-        None => tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: a source of a higher priority is on air"),
+        None if is_covered => {
+            tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: another programme is on air")
+        }
+        None => tracing::info!(%mount, %from, agent, dj = origin.dj, "on air from its first frame"),
     }
     let body = Body::new(&head, rest);
-    let mut pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air).await;
-    if let Some(reports) = pump.number() {
+    let options = SenderOptions::of(&head);
+    let kind = match origin.sender {
+        None => SourceKind::Live,
+        Some(_) if options.is_live => SourceKind::LiveSender,
+        Some(_) => SourceKind::File,
+    };
+    let pump = Pump::start(front.claims().clone(), live, seat, (origin, login), on_air, kind).await;
+    let mut pump = if is_covered { pump.covered() } else { pump };
+    if let Some(reports) = pump.number(options.is_resumed) {
         return sender::run(&ctx, (mount, client), stream, (pump, body), (titles, reports)).await;
     }
     run(&ctx, (mount, from), stream, (pump.with_metaint(head.metaint_bytes()), body), titles).await
@@ -127,6 +145,9 @@ async fn run(
 ) -> Result<(), FrontError> {
     let _counted = ctx.handover.stream();
     let ended = ctx.handover.frozen.run_until_cancelled(pump.run(&mut stream, &mut body, titles)).await;
+    if ended.is_none() {
+        pump.flush();
+    }
     let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
     let pump = pump.save();
     if let Some(Ended::Unplayable(why)) = &ended {
@@ -155,14 +176,22 @@ async fn run(
     Ok(())
 }
 
+/// How an admitted source begins.
+enum Start {
+    OnAir(SourceHandle, Held),
+    /// The present programme plays until this source has a frame.
+    AtFirstFrame,
+    /// It waits behind a higher priority, or has to drop a backlog first.
+    Covered,
+}
+
 struct Admitted {
     live: Arc<LiveMount>,
     seat: Seat,
     titles: mpsc::Receiver<Title>,
     origin: Origin,
     login: Login,
-    /// `None` while a source of a higher priority is on air.
-    on_air: Option<(SourceHandle, Held)>,
+    start: Start,
     /// Where a transcoder of this node sends it.
     transcoder: Option<Sending>,
 }
@@ -170,11 +199,14 @@ struct Admitted {
 async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Admitted, Refuse> {
     let ctx = front.context();
     let head = &request.head;
+    let transcoder = ctx.transcoders.sender(&ctx.config, mount, head, request.from.ip());
+    if transcoder.is_none() {
+        check_majority(ctx, SenderOptions::of(head)).await?;
+    }
     let settings = front.mount(mount).await.ok_or(Refuse::UnknownMount)?;
     // It keeps its place while its password waits to be checked, and then for good.
     let gone = || Refuse::Busy("this connection's place was wanted for another; try again".into());
     let waits = request.guest.work().ok_or_else(gone)?;
-    let transcoder = ctx.transcoders.sender(&ctx.config, mount, head, request.from.ip());
     let revision = u64::try_from(ctx.raft.catalog().revision).unwrap_or_default();
     let sender = match &transcoder {
         Some(_) => Sender { priority: TRANSCODER_PRIORITY, ..Sender::default() },
@@ -219,12 +251,59 @@ async fn admit(front: &Front, request: &Request, mount: &MountName) -> Result<Ad
     }
     let (mut seat, titles) = seat(ctx, origin.priority);
     seat.stop = transcoder.as_ref().map_or(seat.stop, Sending::stop_token);
-    let is_higher = present.is_some_and(|claim| claim.origin.priority > origin.priority);
-    if is_higher && !may_return(&ctx.view.now(), present, &origin) {
-        return Ok(Admitted { live, seat, titles, origin, login, on_air: None, transcoder });
+    let start = start(front, &live, (&origin, &seat), SenderOptions::of(head)).await?;
+    Ok(Admitted { live, seat, titles, origin, login, start, transcoder })
+}
+
+/// Rejects a source that needs a majority if this node has none. With `sources-need-majority`, the node also catches up with the
+/// leader first, so that it knows every revoked password.
+async fn check_majority(ctx: &Context, options: SenderOptions) -> Result<(), Refuse> {
+    if options.needs_majority && !ctx.raft.has_majority() {
+        return Err(Refuse::Busy("this node cannot reach a majority either".into()));
     }
-    let on_air = Some(seize(front.claims(), &live, &origin, &seat).await?);
-    Ok(Admitted { live, seat, titles, origin, login, on_air, transcoder })
+    if ctx.raft.settings().sources_need_majority
+        && !matches!(timeout(MAJORITY_TIMEOUT, ctx.raft.barrier()).await, Ok(Ok(())))
+    {
+        return Err(Refuse::Busy(
+            "this node cannot reach a majority, and the cluster setting sources-need-majority is on; try another node"
+                .into(),
+        ));
+    }
+    Ok(())
+}
+
+/// Claims the mount for a source, or lets it wait.
+async fn start(
+    front: &Front,
+    live: &Arc<LiveMount>,
+    (origin, seat): (&Origin, &Seat),
+    options: SenderOptions,
+) -> Result<Start, Refuse> {
+    let ctx = front.context();
+    if let Some(present) = ctx.raft.catalog().origins.get(live.name()) {
+        if present.origin.priority > origin.priority && !may_return(&ctx.view.now(), Some(present), origin) {
+            return Ok(Start::Covered);
+        }
+        if present.origin.priority < origin.priority && !is_same_sender(&present.origin, origin) {
+            // A new stream of a sender claims at once: it needs the log's position, and connects only when it has frames.
+            match origin.sender {
+                None => return Ok(Start::AtFirstFrame),
+                Some(_) if options.is_live && options.is_resumed => return Ok(Start::Covered),
+                Some(_) => {}
+            }
+        }
+        // A sender of an earlier version reconnects for as long as its node reports no majority.
+        let is_working = live.source().is_some_and(|source| source.idle < WORKING_WITHIN);
+        if is_working
+            && has_moved(&present.origin, origin)
+            && options == SenderOptions::default()
+            && !ctx.raft.has_majority()
+        {
+            return Err(Refuse::Busy("this sender is on air here already".into()));
+        }
+    }
+    let (handle, held) = seize(front.claims(), live, (origin, seat), Urgency::Usual).await?;
+    Ok(Start::OnAir(handle, held))
 }
 
 /// What is said of a mount that is made of another: where it comes from, and what the source says of the station. The transcoder's own

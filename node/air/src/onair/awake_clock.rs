@@ -19,18 +19,19 @@ pub struct AwakeClock(Arc<Mutex<Look>>);
 struct Look {
     at: Instant,
     awake: Duration,
+    total: Duration,
 }
 
 impl Look {
     fn again(self, now: Instant) -> Self {
         let passed = now.saturating_duration_since(self.at);
-        Self { at: now, awake: self.awake + passed.min(STEP_MAX) }
+        Self { at: now, awake: self.awake + passed.min(STEP_MAX), total: self.total + passed }
     }
 }
 
 impl Default for AwakeClock {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(Look { at: Instant::now(), awake: Duration::ZERO })))
+        Self(Arc::new(Mutex::new(Look { at: Instant::now(), awake: Duration::ZERO, total: Duration::ZERO })))
     }
 }
 
@@ -38,9 +39,19 @@ impl AwakeClock {
     /// How long the process was awake since the clock was made. Somebody has to ask all the time, or it counts too little.
     #[must_use]
     pub fn now(&self) -> Duration {
+        self.look().awake
+    }
+
+    /// The time since the clock was made, including pauses. Listeners' buffers drain during those too.
+    #[must_use]
+    pub fn total(&self) -> Duration {
+        self.look().total
+    }
+
+    fn look(&self) -> Look {
         let mut look = self.0.lock().expect("nothing panics while it holds the clock");
         *look = look.again(Instant::now());
-        look.awake
+        *look
     }
 }
 
@@ -50,7 +61,7 @@ mod tests {
 
     #[test]
     fn what_was_slept_does_not_count() {
-        let mut look = Look { at: Instant::now(), awake: Duration::ZERO };
+        let mut look = Look { at: Instant::now(), awake: Duration::ZERO, total: Duration::ZERO };
         let began = look.at;
         for tick in 1..=16 {
             look = look.again(began + Duration::from_millis(125) * tick);

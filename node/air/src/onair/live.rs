@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicU32, Ordering},
+        atomic::{AtomicU32, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -25,6 +25,7 @@ use super::awake_clock::AwakeClock;
 mod cursor;
 mod lag;
 mod listening;
+mod playout;
 mod saved;
 mod source_handle;
 #[cfg(test)]
@@ -34,7 +35,9 @@ mod way;
 pub(crate) use cursor::{Cursor, LineId, Next};
 use lag::KnownEnd;
 pub use listening::Listening;
+use playout::Playout;
 pub use source_handle::SourceHandle;
+pub(crate) use source_handle::WaitingSource;
 use way::Line;
 pub(crate) use way::Way;
 
@@ -122,13 +125,16 @@ pub struct LiveMount {
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
     end_elsewhere: Mutex<Option<KnownEnd>>,
+    playout: Mutex<Playout>,
+    waiting_sources: AtomicU32,
+    /// The highest epoch that this node has chosen, used or not.
+    chosen_epoch: AtomicU64,
 }
 
 impl LiveMount {
     pub(super) fn new(name: MountName, created: u64, clock: AwakeClock) -> Self {
         let mut log = MountLog::new(LogLimits::default());
-        // All claims of a mount come after it. Frames of one before it, which was deleted, may still come from a node
-        // that has not heard of it.
+        // An earlier version may still send frames of a deleted mount with this name. Its epochs are revisions.
         log.fence(created);
         Self {
             name,
@@ -146,6 +152,9 @@ impl LiveMount {
             last_frame: Mutex::default(),
             gaps: AtomicU32::new(0),
             end_elsewhere: Mutex::default(),
+            playout: Mutex::default(),
+            waiting_sources: AtomicU32::new(0),
+            chosen_epoch: AtomicU64::new(0),
         }
     }
 
@@ -157,7 +166,7 @@ impl LiveMount {
 
     /// The revision at which the mount was created.
     #[must_use]
-    pub(super) fn created(&self) -> u64 {
+    pub(crate) fn created(&self) -> u64 {
         self.created
     }
 
@@ -181,12 +190,13 @@ impl LiveMount {
     }
 
     /// Begins this node's own epoch after what the log has; frames of older ones are refused from this moment on. The
-    /// splicer makes the source's frames continue the stream.
+    /// splicer makes the source's frames continue the stream. A merge epoch continues no particular frame.
     #[must_use]
-    pub fn begin_own_epoch(&self, epoch: u64, content_type: &str) -> Splicer {
+    pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, is_merge: bool) -> Splicer {
         let mut log = self.log.write().expect(UNPOISONED);
         let splicer = Splicer::new(epoch, content_type, &log);
-        let start = EpochStart { epoch, content_type: content_type.to_owned(), continues: log.newest() };
+        let start =
+            EpochStart { epoch, content_type: content_type.to_owned(), continues: log.newest().filter(|_| !is_merge) };
         if let Err(error) = log.begin_epoch(start) {
             // A newer claim's frames are here already: this one's are refused one by one, until the catalog says so.
             tracing::debug!(mount = %self.name, %error, "the epoch is over as it begins");
@@ -198,6 +208,17 @@ impl LiveMount {
     /// Refuses frames of older epochs from now on: the claim was made, and what its source sends is yet to be seen.
     pub fn fence(&self, epoch: u64) {
         self.log.write().expect(UNPOISONED).fence(epoch);
+    }
+
+    /// Records an epoch that this node has chosen.
+    pub(crate) fn note_epoch(&self, epoch: u64) {
+        self.chosen_epoch.fetch_max(epoch, Ordering::Relaxed);
+    }
+
+    /// The highest epoch that this log has taken or was fenced by, or that this node has chosen.
+    pub(crate) fn highest_epoch(&self) -> u64 {
+        let logged = self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch));
+        logged.max(self.chosen_epoch.load(Ordering::Relaxed))
     }
 
     /// What is in force before the first frame that a follower gets: headers and title. Headers of a chain that began in a
@@ -237,7 +258,7 @@ impl LiveMount {
         marks: &[SegmentMark],
         mut over_gaps: Option<&mut u64>,
     ) -> Result<(), LogError> {
-        let (mut result, mut appended) = (Ok(()), 0);
+        let (mut result, mut appended, mut audio_us) = (Ok(()), 0, 0);
         let is_past = self.is_past();
         {
             let mut log = self.log.write().expect(UNPOISONED);
@@ -245,7 +266,7 @@ impl LiveMount {
                 log.join_from(first.position.epoch);
             }
             for frame in frames {
-                let position = frame.position;
+                let (position, duration_us) = (frame.position, frame.duration_us);
                 result = match (log.append(frame.clone()), &mut over_gaps) {
                     (Err(LogError::Duplicate { .. }), _) => continue,
                     (Err(LogError::Gap { .. }), Some(lost)) => log.append_after_gap(frame).map(|n| **lost += n),
@@ -255,8 +276,10 @@ impl LiveMount {
                     break;
                 }
                 marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
-                appended += 1;
+                (appended, audio_us) = (appended + 1, audio_us + i64::from(duration_us));
             }
+            // Under the log's lock, so that a reader sees the lead that belongs to the frames.
+            self.with_playout_clock(|clock, now| clock.advance(now, audio_us));
         }
         if appended > 0 {
             if self.silent_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {
@@ -411,7 +434,7 @@ impl LiveMount {
             codec: self.codec(),
             content_type,
             title: title.map(|title| title.without_url()).unwrap_or_default(),
-            has_waiting_source: false,
+            has_waiting_source: self.has_waiting_source(),
         }
     }
 }

@@ -19,7 +19,7 @@ pub use burst::Burst;
 pub use chunks::{Chunk, Joined, Missed};
 pub(crate) use hls_window::{Listed, Window};
 pub use isolation::Isolation;
-pub(crate) use live::{Cursor, LineId, Next, Way};
+pub(crate) use live::{Cursor, LineId, Next, WaitingSource, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use peer_queries::Elsewhere;
 pub use registry::OnAir;

@@ -165,6 +165,13 @@ impl OnAir {
         heard
     }
 
+    /// Forgets a log that cannot be continued, and disconnects its listeners.
+    pub(crate) fn discard(&self, live: &Arc<LiveMount>) {
+        live.end();
+        self.remove(live);
+        self.tell_sealed();
+    }
+
     /// What this node reports of its logs.
     #[must_use]
     pub fn loads(&self) -> BTreeMap<MountName, MountLoad> {

@@ -1,49 +1,57 @@
-//! Claiming a mount's source lease.
+//! Claims a mount for a source on this node, with a majority or without (`docs/continuity.md`).
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use autoradio_cluster::raft::{RaftError, RaftHandle};
-use autoradio_machine::{
-    Claim, Command, LeaseId, MountName, NodeId, Origin, RangeRequest, Refusal, Response, claim_origin, release_origin,
-};
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_policy::{
     response_heads::Refuse,
     takeover::{
-        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, decide, has_moved, is_mute, may_be_back,
+        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute, may_be_back,
         outlives_restart, stalled_ms,
     },
     transcode::by_lease,
 };
 use autoradio_process::backoff::jittered;
-use autoradio_store::Proposed;
-use autoradio_watched::{News, Watched};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
+use super::{
+    GapFiller,
+    epochs::Epochs,
+    stored_claim::{StoreError, delete, store},
+};
 use crate::{
     context::Context,
     onair::{Elsewhere, LiveMount},
 };
 
-/// How often a claim is made anew when another came between.
+/// How often a claim is attempted when others come between.
 const TRIES: usize = 3;
 /// Before a holder that did not answer is asked again.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 /// How long a holder whose source has left it is waited for: a LAN answers in a millisecond, another continent in 300.
 const FORMER_LIMIT: Duration = Duration::from_millis(300);
-/// How long a node that has just started, or lost its lease, is given to get one.
-const LEASE_LIMIT: Duration = Duration::from_secs(2);
-/// How long giving a claim back may take; the sweep tries again.
-const RELEASE_LIMIT: Duration = Duration::from_secs(5);
-/// How often claims without a source are looked for.
-const SWEEP_EVERY: Duration = Duration::from_secs(2);
+/// A claim that the store has not taken in this time becomes provisional. It is less than what listeners have left by then.
+const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
+const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+/// How long the present holder is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    Usual,
+    /// Listeners are about to run dry.
+    BuffersLow,
+}
 
 /// A claim that was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Held {
     /// Its fencing number.
     pub(crate) epoch: u64,
-    /// The lease that it hangs on.
-    pub(crate) lease: LeaseId,
+    /// Below feature level 4, the lease without which the claim is lost.
+    pub(crate) lease: Option<LeaseId>,
     /// The holder before, unless it is known to live, and how long it is still to be waited for.
     pub(crate) gone: Option<(NodeId, Duration)>,
 }
@@ -53,21 +61,32 @@ pub(crate) struct Held {
 pub(crate) struct Claims {
     context: Context,
     elsewhere: Arc<dyn Elsewhere>,
+    gap_filler: Arc<dyn GapFiller>,
+    epochs: Arc<Epochs>,
 }
 
 impl Claims {
-    pub(crate) fn new(context: Context, elsewhere: Arc<dyn Elsewhere>) -> Self {
-        Self { context, elsewhere }
+    pub(crate) fn new(context: Context, elsewhere: Arc<dyn Elsewhere>, gap_filler: Arc<dyn GapFiller>) -> Self {
+        Self { epochs: Arc::new(Epochs::open(&context.config.data_dir)), context, elsewhere, gap_filler }
     }
 
     pub(crate) fn context(&self) -> &Context {
         &self.context
     }
 
-    /// Whether anything can be claimed now: without a majority nothing can.
+    /// Whether all members understand claims that are not in the store.
+    fn may_be_provisional(&self) -> bool {
+        self.context.raft.read(Machine::level) >= Level::FOURTH
+    }
+
+    /// Whether a mount can be claimed now. While a member runs an earlier version, that needs a majority.
     pub(crate) fn are_possible(&self) -> bool {
         let raft = &self.context.raft;
-        raft.node_lease().is_some() && raft.watch_leader().value().is_some()
+        self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
+    }
+
+    pub(super) fn gap_filler(&self) -> &dyn GapFiller {
+        &*self.gap_filler
     }
 
     /// The other nodes, as far as mounts go.
@@ -80,43 +99,82 @@ impl Claims {
 ///
 /// # Errors
 /// What to answer the source.
-pub(crate) async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin) -> Result<Held, Refuse> {
-    let (ctx, mount) = (claims.context(), live.name());
+pub(crate) async fn claim(
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    origin: &Origin,
+    urgency: Urgency,
+) -> Result<Held, Refuse> {
+    let (raft, mount) = (&claims.context().raft, live.name());
     for _ in 0..TRIES {
-        let present = ctx.raft.catalog().origins.get(mount).cloned();
-        let expected = match decision(claims, live, present.as_ref(), origin).await {
-            Decision::Free => 0,
-            Decision::TakeOver { expected_mod_revision, why } => {
-                tracing::info!(%mount, "taking the mount over: {why}");
-                expected_mod_revision
-            }
+        // The stored claim may be one that was released or has expired.
+        let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
+        let present = raft.catalog().origins.get(mount).cloned();
+        match decision(claims, live, present.as_ref(), (origin, urgency)).await {
+            Decision::Free => {}
+            Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
             Decision::Busy => return Err(Refuse::MountInUse),
             // Another holds it by now.
             Decision::AskAgain => continue,
-        };
-        let claimed = async {
-            let lease = lease(ctx).await?;
-            Ok((lease, propose(ctx, Command::Txn(claim_origin(mount, expected, origin, lease))).await))
-        };
-        let (claimed, gone) = tokio::join!(claimed, gone(claims, live, present.as_ref(), origin));
-        let (lease, proposed) = claimed?;
-        if proposed.as_ref().is_err_and(|error| matches!(error.refusal(), Some(Refusal::LeaseNotFound))) {
-            // This node was cut off, and has not heard yet that its lease is gone: another comes at once.
-            let _another = timeout(LEASE_LIMIT, ctx.raft.watch_node_lease().until(|now| *now != Some(lease))).await;
-            continue;
         }
-        let proposed = proposed.map_err(|error| Refuse::Busy(format!("the mount cannot be claimed: {error}")))?;
-        match proposed.response {
-            Response::Txn { succeeded: true, .. } => {
-                let epoch = u64::try_from(proposed.revision).unwrap_or_default();
-                return Ok(Held { epoch, lease, gone });
-            }
-            // Another claim came between: it is in the catalog now, as the proposal was applied here.
-            Response::Txn { .. } => {}
-            other => return Err(Refuse::Busy(format!("the claim was answered with {other:?}"))),
+        let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
+        match tokio::join!(record(claims, live, origin, replaces), gone(claims, live, present.as_ref(), origin)) {
+            (Ok((epoch, lease)), gone) => return Ok(Held { epoch, lease, gone }),
+            (Err(StoreError::Changed), _) => {}
+            (Err(error), _) => return Err(Refuse::Busy(error.to_string())),
         }
     }
     Err(Refuse::MountInUse)
+}
+
+/// Puts a claim in force over those up to the epoch `replaces`. Returns [`Held::epoch`] and [`Held::lease`].
+async fn record(
+    claims: &Claims,
+    live: &LiveMount,
+    origin: &Origin,
+    replaces: u64,
+) -> Result<(u64, Option<LeaseId>), StoreError> {
+    let (ctx, raft, mount) = (claims.context(), &claims.context().raft, live.name());
+    if !claims.may_be_provisional() {
+        let origin = Origin { epoch: None, ..origin.clone() };
+        return store(raft, mount, &origin, replaces).await.map(|(revision, lease)| (revision, Some(lease)));
+    }
+    let epoch = claims.epochs.next(ctx, live).await;
+    let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
+    let stored = tokio::select! {
+        biased;
+        () = until_informed(raft, || !raft.has_majority() || began.elapsed() >= STORE_TIMEOUT) => Err(StoreError::NoMajority),
+        stored = store(raft, mount, &origin, replaces) => stored,
+    };
+    match stored {
+        Ok(_) => {}
+        Err(StoreError::Changed) => return Err(StoreError::Changed),
+        Err(error) => {
+            timeout(REPORTS_TIMEOUT, until_informed(raft, || true)).await.map_err(|_| StoreError::NoMajority)?;
+            if raft.catalog().origins.get(mount).is_some_and(|claim| claim.epoch > replaces && claim.epoch != epoch) {
+                return Err(StoreError::Changed);
+            }
+            let why = if matches!(error, StoreError::NoMajority) {
+                "no majority has stored it".into()
+            } else {
+                error.to_string()
+            };
+            tracing::info!(%mount, epoch, "the claim is provisional: {why}");
+        }
+    }
+    raft.claims().edit(mount, |report| {
+        if report.highest() < epoch {
+            report.held = Some(Arc::new(origin));
+        }
+    });
+    Ok((epoch, None))
+}
+
+/// Waits until this node knows the claims of all reachable nodes, and `condition` holds.
+async fn until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
+    while !(raft.claims().is_informed() && condition()) {
+        sleep(POLL_EVERY).await;
+    }
 }
 
 /// What [`Held::gone`] says. Where a sender has moved, nobody has asked the holder yet: that is done while the claim is made, which
@@ -138,20 +196,13 @@ async fn gone(
     }
 }
 
-/// Proposes a claim; anew where another node leads meanwhile. A leader that died without a word would be waited for
-/// while the encoder hears nothing, and a claim that was carried out after all is one of this node's own.
-async fn propose(ctx: &Context, command: Command) -> Result<Proposed, RaftError> {
-    let mut status = ctx.raft.watch_status();
-    let asked = status.latest().leader;
-    tokio::select! {
-        proposed = ctx.raft.propose(command.clone()) => return proposed,
-        Ok(_) = status.until(|now| now.leader.is_some() && now.leader != asked) => {}
-    }
-    ctx.raft.propose(command).await
-}
-
 /// Asks the holder until it is known what to do: three seconds at most.
-async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newcomer: &Origin) -> Decision {
+async fn decision(
+    claims: &Claims,
+    live: &LiveMount,
+    claim: Option<&Claim>,
+    (newcomer, urgency): (&Origin, Urgency),
+) -> Decision {
     let ctx = claims.context();
     let me = ctx.raft.node_id();
     let Some(present) = claim else { return Decision::Free };
@@ -186,7 +237,8 @@ async fn decision(claims: &Claims, live: &LiveMount, claim: Option<&Claim>, newc
         if is_quiet(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
         }
-        match decide(claim, me, heard, answer) {
+        let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
+        match urgent.unwrap_or_else(|| decide(claim, me, heard, answer)) {
             Decision::AskAgain => {}
             Decision::Busy if may_be_back(&present.origin, newcomer) && is_mute(answer, asked_ms(waited)) => {}
             decided => return decided,
@@ -211,52 +263,12 @@ fn is_restarting(raft: &RaftHandle, node: NodeId) -> bool {
         .is_some_and(|(turn, member)| turn.kvs.iter().any(|kv| kv.value == member.name))
 }
 
-async fn lease(ctx: &Context) -> Result<LeaseId, Refuse> {
-    let (mut leases, mut leaders) = (ctx.raft.watch_node_lease(), ctx.raft.watch_leader());
-    let found = timeout(LEASE_LIMIT, async {
-        // The lease stands while nobody leads, and nothing can be claimed then.
-        leaders.until(Option::is_some).await?;
-        leases.until(Option::is_some).await
-    });
-    let found = found.await;
-    match found {
-        Ok(Ok(lease)) => Ok(lease.unwrap_or_default()),
-        _ => Err(Refuse::Busy("no majority of the cluster can be reached, so no mount can be claimed here".into())),
-    }
-}
-
-/// Gives a claim back in the background.
+/// Releases a claim: at once for the nodes that this one reaches, and in the store in the background.
 pub(crate) fn release(ctx: &Context, mount: MountName, epoch: u64) {
+    ctx.raft.claims().edit(&mount, |report| {
+        report.released = report.released.max(epoch);
+        report.held.take_if(|held| held.epoch <= Some(epoch));
+    });
     let raft = ctx.raft.clone();
-    ctx.tasks.spawn(async move { give_back(&raft, &mount, epoch).await });
-}
-
-async fn give_back(raft: &RaftHandle, mount: &MountName, epoch: u64) {
-    match timeout(RELEASE_LIMIT, raft.propose(Command::Txn(release_origin(mount, epoch)))).await {
-        Ok(Ok(_)) => {}
-        Ok(Err(error)) => tracing::info!(%mount, %error, "the claim is left to the next source, or to the next sweep"),
-        Err(_) => tracing::info!(%mount, "the claim is left to the next source, or to the next sweep: no answer"),
-    }
-}
-
-/// Gives back, until the node stops, what is claimed for this node and has no source here: claims that could not be given
-/// back while nobody led, that were carried out after their source had been refused, or that a former life of this node
-/// made. Their lease lives as long as the node, so that nothing else would end them.
-pub(crate) async fn sweep(ctx: Context) {
-    let mut before = BTreeSet::new();
-    while ctx.stop.run_until_cancelled(sleep(SWEEP_EVERY)).await.is_some() {
-        let me = ctx.raft.node_id();
-        let has_source = |mount| ctx.on_air.get(mount).is_some_and(|live| live.source().is_some());
-        let catalog = ctx.raft.catalog();
-        let mine = catalog.origins.iter().filter(|(mount, claim)| claim.origin.node == me && !has_source(mount));
-        let found: BTreeSet<_> = mine.map(|(mount, claim)| (mount.clone(), claim.epoch)).collect();
-        // Twice: the first time it may be on its way back. A source that comes meanwhile has another epoch.
-        for (mount, epoch) in found.intersection(&before) {
-            tracing::info!(%mount, epoch, "a claim without a source is given back");
-            if ctx.stop.run_until_cancelled(give_back(&ctx.raft, mount, *epoch)).await.is_none() {
-                return;
-            }
-        }
-        before = found;
-    }
+    ctx.tasks.spawn(async move { delete(&raft, &mount, epoch).await });
 }

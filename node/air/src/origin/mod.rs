@@ -3,17 +3,24 @@
 
 mod body;
 mod claim;
+mod epochs;
 mod error;
+mod gap_filler;
 mod health;
 mod pump;
 mod silence_meter;
 mod source_slot;
+mod stored_claim;
+mod sweep;
 mod timeline;
 mod writer;
 
 pub(crate) use body::Body;
-pub(crate) use claim::{Claims, Held, claim, release, sweep};
+pub(crate) use claim::{Claims, Held, Urgency, claim, release};
+pub(crate) use epochs::highest_epoch;
 pub(crate) use error::BodyError;
+pub(crate) use gap_filler::GapFiller;
 pub(crate) use pump::{Ended, Login, Pump, SavedPump, source_timeout};
-pub(crate) use source_slot::seize;
-pub(crate) use writer::{Standing, Writer};
+pub(crate) use source_slot::{seize, take_slot};
+pub(crate) use sweep::sweep;
+pub(crate) use writer::{Count, Standing, Writer};

@@ -2,9 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Origin};
-use autoradio_media::{Cut, Detected, Detector, FrameKind, Overlap, Parser, PlayTime, Unplayable, icy::IcyExtractor};
-use autoradio_policy::takeover::{SOURCE_STALLED_MS, may_return};
+use autoradio_machine::{Catalog, LeaseId, Origin};
+use autoradio_media::{
+    Cut, Detected, Detector, FrameKind, Overlap, Parser, Piece, PlayTime, Unplayable,
+    icy::IcyExtractor,
+    playout::{PlayerBuffer, Regulator, SourceKind, is_timed},
+};
 use autoradio_process::pace::Pace;
 use autoradio_text::Title;
 use autoradio_watched::News;
@@ -15,16 +18,17 @@ use tokio::{
     sync::mpsc,
     time::{Instant, sleep},
 };
-use tokio_util::sync::CancellationToken;
 
-use super::{Body, Claims, Held, Standing, Writer, health::Health, seize};
-use crate::onair::{LiveMount, Seat, SourceHandle};
+use super::{Body, Claims, Held, Standing, Writer, health::Health};
+use crate::onair::{LiveMount, Seat, SourceHandle, WaitingSource};
 
 mod ended;
 mod limits;
+mod playout;
 mod saved;
 mod sender_frames;
 mod titles;
+mod waiting;
 
 pub(crate) use ended::Ended;
 use limits::Junk;
@@ -34,10 +38,8 @@ use sender_frames::Numbering;
 
 /// While a source is not read, since it is ahead of time, it is so often noted that it lives.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// How often it is looked whether what is held is to be heard, while its place is not known.
-const OVERLAP_EVERY: Duration = Duration::from_millis(100);
-/// One that gave way leaves so long to who asked for it, and waits so long between two tries to come back.
-const RETURN_EVERY: Duration = Duration::from_secs(1);
+/// The poll interval while frames are queued or held, or the source waits.
+const QUEUE_EVERY: Duration = Duration::from_millis(100);
 /// How often a dj's time is looked at, and a source's health.
 const TIME_EVERY: Duration = Duration::from_millis(500);
 
@@ -66,8 +68,16 @@ pub(crate) struct Pump {
     seat: Seat,
     /// While it is on air.
     writer: Option<Writer>,
-    /// When it gave way, or tried to come back, by the clock of what is on air.
-    aside_since: Duration,
+    /// While it is not.
+    waiting: Option<WaitingSource>,
+    /// The earliest time to go on air again, by the awake clock.
+    next_attempt: Duration,
+    /// All frames pass through it on their way to the writer.
+    regulator: Regulator,
+    /// The players' buffer at the last step.
+    last_buffer: PlayerBuffer,
+    /// Whether any of its audio was played since it went on air.
+    has_played: bool,
     /// The epoch that it had last.
     epoch: u64,
     /// Until it is known what the source sends.
@@ -76,8 +86,6 @@ pub(crate) struct Pump {
     /// The newest headers, and the title: what it comes back with.
     header: Option<Cut>,
     title: Option<Title>,
-    /// Whether the next frame must be one that a listener can start at.
-    joins: bool,
     /// What of its beginning was heard already, where it goes on by content; and since when something comes.
     overlap: Option<(Overlap, Instant)>,
     by_content: bool,
@@ -103,7 +111,9 @@ impl Pump {
         seat: Seat,
         (origin, login): (Origin, Login),
         on_air: Option<(SourceHandle, Held)>,
+        kind: SourceKind,
     ) -> Self {
+        let mut regulator = Regulator::new(kind);
         let writer = match on_air {
             Some((handle, held)) => Some(Writer::start(&claims, &live, handle, origin.clone(), held).await),
             None => None,
@@ -111,23 +121,27 @@ impl Pump {
         if writer.is_some() {
             // It would come back over newer ones, when this source returns after a stall.
             let _stale = live.take_title(&origin.dj);
+            regulator.go_on_air();
         }
         let now = claims.context().on_air.clock().now();
         Self {
             epoch: writer.as_ref().map_or(0, Writer::epoch),
             detector: Detector::new(&origin.content_type),
             health: Health::new(claims.context().metrics.clone(), live.name().clone()),
+            waiting: writer.is_none().then(|| WaitingSource::new(&live)),
+            last_buffer: live.player_buffer(None),
+            regulator,
+            has_played: false,
             claims,
             live,
             origin,
             login,
             seat,
             writer,
-            aside_since: now,
+            next_attempt: now,
             parser: None,
             header: None,
             title: None,
-            joins: false,
             overlap: None,
             by_content: false,
             codec: String::new(),
@@ -175,65 +189,77 @@ impl Pump {
         let raft = self.claims.context().raft.clone();
         let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
         let stop = self.seat.stop.clone();
+        self.last_buffer = self.buffer();
         loop {
             // As far as this process was awake to hear it.
             let left = self.silence_max().saturating_sub(self.now().saturating_sub(self.heard));
             if left.is_zero() {
                 return Ended::Silent;
             }
-            let look = if self.origin.dj.is_empty() && !self.health.is_watched() { left } else { left.min(TIME_EVERY) };
-            let look = if self.overlap.is_none() { look } else { look.min(OVERLAP_EVERY) };
-            let pause = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
-            let (aside, mut came) = (self.seat.aside.clone(), false);
+            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.seat.aside.clone());
             tokio::select! {
                 () = sleep(pause), if !pause.is_zero() => self.received(),
                 read = body.next(stream), if pause.is_zero() => match read {
-                    Ok(Some(data)) => match self.take_read(&data) {
-                        Some(ended) => return ended,
-                        None => came = true,
-                    },
-                    Ok(None) => {
-                        let was_junk = self.parser.is_none() && self.detector.skipped_bytes() > 0;
-                        self.finish();
-                        return if was_junk && self.codec.is_empty() { Ended::Unplayable(Unplayable::NoFrames) } else { Ended::Source };
-                    }
-                    Err(error) => {
-                        self.finish();
-                        return Ended::Broke(error);
-                    }
+                    Ok(Some(data)) => if let Some(ended) = self.take_read(&data) { return ended },
+                    Ok(None) => return self.finish(Ended::Source).await,
+                    Err(error) => return self.finish(Ended::Broke(error)).await,
                 },
                 Some(title) = titles.recv() => self.title(&title),
                 () = stop.cancelled() => return Ended::Stopped,
-                () = aside.cancelled(), if self.comes_back_by_itself() => return Ended::Overtaken,
+                () = aside.cancelled(), if self.reconnects_by_itself() => return Ended::Overtaken,
                 () = aside.cancelled() => self.give_way("another source came to this node"),
                 // What is held may be new after all, though nothing more comes for a while.
-                () = sleep(look) => if self.overlap.is_some() { self.go_on(Vec::new()) },
+                () = sleep(poll) => if self.overlap.is_some() { self.go_on(Vec::new()) },
                 Ok(()) = catalogs.changed() => {}
                 Ok(()) = leases.changed() => {}
             }
             let catalog = catalogs.latest();
-            if let Some(ended) = self.is_over(&catalog).or_else(|| self.unplayable().map(Ended::Unplayable)) {
-                return ended;
+            match stop.run_until_cancelled(self.react(&catalog, leases.latest())).await {
+                None => return Ended::Stopped,
+                Some(Some(ended)) => return ended,
+                Some(None) => {}
             }
-            self.follow(&catalog);
-            let standing = self.writer.as_ref().map(|writer| writer.standing(&catalog, leases.latest()));
-            match standing {
-                Some(Standing::Held) => {}
-                Some(Standing::Deleted) => return Ended::Deleted,
-                Some(Standing::Overtaken(priority)) if priority == self.origin.priority || self.origin.is_relay() => {
-                    return Ended::Overtaken;
-                }
-                Some(Standing::Overtaken(_)) if self.comes_back_by_itself() => return Ended::Overtaken,
-                Some(Standing::Overtaken(_)) => self.give_way("another source took the mount over"),
-                Some(Standing::Lost) => match stop.run_until_cancelled(self.claim_anew()).await {
-                    Some(Ok(())) => {}
-                    Some(Err(why)) => return Ended::LeaseLost(why),
-                    None => return Ended::Stopped,
-                },
-                None if came && stop.run_until_cancelled(self.come_back(&catalog)).await.is_none() => {
-                    return Ended::Stopped;
-                }
-                None => {}
+        }
+    }
+
+    /// The longest time between two calls of [`Pump::react`].
+    fn poll_interval(&self) -> Duration {
+        if self.overlap.is_some() || self.regulator.has_queued() {
+            QUEUE_EVERY
+        } else if self.origin.dj.is_empty() && !self.health.is_watched() {
+            Duration::MAX
+        } else {
+            TIME_EVERY
+        }
+    }
+
+    /// How long the source is left unread, because it is ahead of time.
+    fn pause(&mut self) -> Duration {
+        let ahead = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
+        let pause = if self.regulator.is_full() { ahead.max(QUEUE_EVERY / 2) } else { ahead };
+        if !pause.is_zero() {
+            self.regulator.note_throttled();
+        }
+        pause
+    }
+
+    /// Plays what is due, and follows the claim. Returns how the source ends, if it does.
+    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<Ended> {
+        if let Some(ended) = self.is_over(catalog).or_else(|| self.unplayable().map(Ended::Unplayable)) {
+            return Some(ended);
+        }
+        self.follow(catalog);
+        self.play().await;
+        match self.writer.as_ref().map(|writer| writer.standing(catalog, lease)) {
+            Some(Standing::Held) => None,
+            Some(Standing::Deleted) => Some(Ended::Deleted),
+            Some(Standing::Overtaken(rival)) => self.overtaken_by(&rival).await,
+            Some(Standing::Lost) => self.claim_again().await.err().map(Ended::LeaseLost),
+            None if self.is_needless_relay(catalog) => Some(Ended::Overtaken),
+            None => {
+                self.try_to_return(catalog).await;
+                self.play().await;
+                None
             }
         }
     }
@@ -270,56 +296,9 @@ impl Pump {
         (!may_send).then_some(Ended::Revoked)
     }
 
-    /// Leaves the mount to another, and keeps its connection.
-    fn give_way(&mut self, why: &str) {
-        self.seat.aside = CancellationToken::new();
-        if self.writer.take().is_some() {
-            tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source waits: {why}");
-        }
-        self.aside_since = self.now();
-    }
-
-    /// Goes on air again, if nobody is whom it has to wait for.
-    async fn come_back(&mut self, catalog: &Catalog) {
-        let ctx = self.claims.context().clone();
-        if self.parser.is_none() || self.now().saturating_sub(self.aside_since) < RETURN_EVERY {
-            return;
-        }
-        // Dead air is better than nothing, and than nothing else.
-        if self.health.is_dead_air() && catalog.origins.contains_key(self.live.name()) {
-            return;
-        }
-        // Whom it waits for may have fallen silent without a word: then the holder is asked.
-        let is_silent = self.live.silent_for().is_none_or(|silent| silent >= Duration::from_millis(SOURCE_STALLED_MS));
-        if !is_silent && !may_return(&ctx.view.now(), catalog.origins.get(self.live.name()), &self.origin) {
-            return;
-        }
-        self.aside_since = self.now();
-        let (handle, held) = match seize(&self.claims, &self.live, &self.origin, &self.seat).await {
-            Ok(seized) => seized,
-            Err(refuse) => return tracing::debug!(mount = %self.live.name(), "it waits on: {}", refuse.text()),
-        };
-        let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
-        self.return_with(writer);
-    }
-
-    /// Goes on air after another was heard: with its headers, and from where a listener can start.
-    fn return_with(&mut self, mut writer: Writer) {
-        self.epoch = writer.epoch();
-        writer.begin(&self.origin.content_type);
-        writer.handle().set_codec(self.codec.clone());
-        self.title = self.live.take_title(&self.origin.dj).or(self.title.take()).or_else(|| self.first_title());
-        if let Some(title) = &self.title {
-            writer.title(title);
-        }
-        writer.push(self.header.clone());
-        tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source that waited is on air");
-        (self.joins, self.writer) = (true, Some(writer));
-    }
-
-    async fn claim_anew(&mut self) -> Result<(), String> {
+    async fn claim_again(&mut self) -> Result<(), String> {
         let Some(writer) = &mut self.writer else { return Ok(()) };
-        let claimed = writer.claim_anew().await;
+        let claimed = writer.claim_again().await;
         self.epoch = writer.epoch();
         claimed?;
         self.heard = self.now();
@@ -370,10 +349,14 @@ impl Pump {
         }
     }
 
-    fn finish(&mut self) {
+    /// Plays the rest of a stream whose connection has ended. Returns how the source has ended.
+    async fn finish(&mut self, ended: Ended) -> Ended {
+        // A sender resends what was not played.
+        if self.numbering.is_some() {
+            return ended;
+        }
+        let was_junk = self.parser.is_none() && self.detector.skipped_bytes() > 0;
         let mut cuts = match &mut self.parser {
-            // Its frames are in the log as they came.
-            _ if self.numbering.is_some() => return,
             Some(parser) => parser.finish(),
             None => {
                 let detected = self.detector.finish();
@@ -385,6 +368,15 @@ impl Pump {
             cuts.extend(overlap.finish());
         }
         self.append(cuts);
+        if !self.is_on_air() && !self.regulator.is_covered() {
+            // A short file may end before its first frame has claimed the mount.
+            self.try_to_return(&self.claims.context().raft.catalog()).await;
+        }
+        self.flush();
+        match ended {
+            Ended::Source if was_junk && self.codec.is_empty() => Ended::Unplayable(Unplayable::NoFrames),
+            ended => ended,
+        }
     }
 
     /// Begins with what the source sends. Gives the frames so far.
@@ -420,6 +412,7 @@ impl Pump {
         let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);
         if header.is_some() || (self.codec.is_empty() && !cuts.is_empty()) {
             self.codec = parser.describe();
+            self.regulator.set_timed(is_timed(&self.codec));
             if let Some(writer) = &self.writer {
                 writer.handle().set_codec(self.codec.clone());
             }
@@ -427,19 +420,9 @@ impl Pump {
         self.header = header.cloned().or(self.header.take());
         if let Some(title) = title {
             let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
-            self.write(cuts.drain(..from).collect());
+            self.enqueue(cuts.drain(..from).map(Piece::Cut));
             self.title(&title);
         }
-        self.write(cuts);
-    }
-
-    fn write(&mut self, mut cuts: Vec<Cut>) {
-        let Some(writer) = &mut self.writer else { return };
-        if std::mem::take(&mut self.joins) {
-            let first = cuts.iter().position(|cut| cut.kind != FrameKind::Continue);
-            self.joins = first.is_none();
-            cuts.drain(..first.unwrap_or(cuts.len()));
-        }
-        writer.push(cuts);
+        self.enqueue(cuts.into_iter().map(Piece::Cut));
     }
 }

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
+use autoradio_media::{Container, Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
 use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Claims, Held, claim, timeline};
+use super::{Claims, Held, Urgency, claim, timeline};
 use crate::onair::{LiveMount, SourceHandle};
 
 /// How long a holder that lost its lease tries to claim the mount anew: after a pause of its process it has to find the cluster
@@ -19,22 +19,23 @@ const RECLAIM_LIMIT: Duration = Duration::from_secs(10);
 const RECLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// How the claim stands, as this node sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
     Held,
     /// The mount is no more.
     Deleted,
-    /// Another holds the mount, with this priority.
-    Overtaken(i32),
+    /// This claim has a higher epoch.
+    Overtaken(Arc<Origin>),
+    /// The mount must be claimed again: the claim is gone, the priority has risen, or a merge epoch is needed.
     Lost,
 }
 
 /// How far a sender that numbers its frames has come, before the piece that is being put into the log and after it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Count {
-    pub(super) sender: u64,
-    pub(super) before: u64,
-    pub(super) after: u64,
+pub(crate) struct Count {
+    pub(crate) sender: u64,
+    pub(crate) before: u64,
+    pub(crate) after: u64,
 }
 
 /// Puts frames into a mount's log under this node's claim.
@@ -48,8 +49,10 @@ pub(crate) struct Writer {
     splicer: Option<Splicer>,
     /// From its first frame on.
     segmenter: Option<Segmenter>,
-    /// One that came before the first frame.
-    first_title: Option<Title>,
+    /// The newest title. One that comes before the epoch begins is written then.
+    title: Option<Title>,
+    /// Whether the log's audio is in this writer's container.
+    continues_stream: bool,
     joint_told: bool,
     count: Option<Count>,
 }
@@ -65,6 +68,7 @@ impl Writer {
     ) -> Self {
         claims.elsewhere().fetch_tail(live, held.epoch, held.gone).await;
         live.fence(held.epoch);
+        live.set_needs_merge(false);
         handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
         Self {
@@ -75,7 +79,8 @@ impl Writer {
             held,
             splicer: None,
             segmenter: None,
-            first_title: None,
+            title: None,
+            continues_stream: false,
             joint_told: false,
             count: None,
         }
@@ -98,16 +103,37 @@ impl Writer {
     /// Begins the epoch with what comes, whatever the source said: listeners are told that type.
     pub(crate) fn begin(&mut self, content_type: &str) {
         content_type.clone_into(&mut self.origin.content_type);
-        self.splicer = Some(self.live.begin_own_epoch(self.held.epoch, content_type));
-        if let Some(title) = self.first_title.take() {
+        let before = self.live.with_log(|log| Some(log.epoch_start(log.newest()?.epoch)?.content_type.clone()));
+        self.continues_stream = before.is_some_and(|before| Container::same_stream(&before, content_type));
+        self.splicer = Some(self.live.begin_own_epoch(self.held.epoch, content_type, false));
+        if let Some(title) = self.title.take() {
             self.title(&title);
         }
     }
 
+    /// Whether the log's audio is in this writer's container, so that audio which follows the log can be inserted.
+    pub(crate) fn continues_stream(&self) -> bool {
+        self.continues_stream
+    }
+
+    /// Prepares for cuts that do not follow the last ones. They must begin with their headers, at a join point.
+    pub(crate) fn restart_splice(&mut self) {
+        let title = self.title.as_ref().filter(|_| !self.origin.is_fallback());
+        if let Some(splicer) = &mut self.splicer {
+            self.live.with_log(|log| splicer.restart(&self.origin.content_type, log, title));
+        }
+        self.tell_joint();
+    }
+
     /// Begins the epoch in the middle of the stream that this splicer was at, with nobody else between.
     pub(crate) fn go_on(&mut self, mut splicer: Splicer) {
-        drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type));
+        let is_merge = self.live.needs_merge();
+        self.live.set_needs_merge(false);
+        drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type, is_merge));
         splicer.renew(self.held.epoch);
+        if is_merge {
+            splicer.force_chain();
+        }
         // It may have seen frames that the log refused.
         self.segmenter = None;
         self.joint_told = splicer.joint().is_some();
@@ -115,7 +141,7 @@ impl Writer {
     }
 
     /// Says which of a sender's pieces comes next, alone.
-    pub(super) fn count(&mut self, count: Count) {
+    pub(crate) fn count(&mut self, count: Count) {
         self.count = Some(count);
     }
 
@@ -129,50 +155,50 @@ impl Writer {
         let Some(splicer) = &mut self.splicer else { return };
         let frames: Vec<_> = cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect();
         if !frames.is_empty() {
+            self.live.set_ends_with_fallback(self.origin.is_fallback());
+            self.continues_stream = true;
             self.put(frames);
         }
         self.tell_joint();
     }
 
     pub(crate) fn title(&mut self, title: &Title) {
-        match &mut self.splicer {
-            Some(splicer) => {
-                // A fallback is to come and go unnoticed, and VLC pauses where an Ogg chain begins.
-                let frame =
-                    if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
-                self.put(vec![frame]);
-            }
-            None => self.first_title = Some(title.clone()),
-        }
+        self.title = Some(title.clone());
+        let Some(splicer) = &mut self.splicer else { return };
+        // A fallback is to come and go unnoticed, and VLC pauses where an Ogg chain begins.
+        let frame = if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
+        self.put(vec![frame]);
     }
 
     pub(crate) fn standing(&self, catalog: &Catalog, lease: Option<LeaseId>) -> Standing {
         // A picture from before the claim says nothing on it.
-        if u64::try_from(catalog.revision).unwrap_or_default() < self.held.epoch {
+        if self.held.lease.is_some() && catalog.revision.unsigned_abs() < self.held.epoch {
             return Standing::Held;
         }
         if !self.live.is_in(catalog) {
             return Standing::Deleted;
         }
         match catalog.origins.get(self.live.name()) {
-            Some(claim) if claim.epoch > self.held.epoch => Standing::Overtaken(claim.origin.priority),
-            Some(claim) if claim.origin.priority < self.origin.priority => Standing::Lost,
-            // Without a majority nobody can say that the lease is gone: those who can be reached are served on. Another
-            // epoch fences this one's frames wherever it is known, and is learned of with the majority.
-            Some(_) if lease.is_none() || lease == Some(self.held.lease) => Standing::Held,
+            Some(claim) if claim.epoch > self.held.epoch => Standing::Overtaken(claim.origin.clone()),
+            Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
+                Standing::Lost
+            }
+            Some(_) if self.live.needs_merge() && self.claims.are_possible() => Standing::Lost,
+            // Without a majority, nobody can say that the lease is gone.
+            Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => Standing::Held,
             _ => Standing::Lost,
         }
     }
 
-    /// The node's lease ran out under a source that still sends: another epoch, if nobody else has begun one.
+    /// Continues the stream under another epoch, unless another source has the mount.
     ///
     /// # Errors
     /// Why there is none.
-    pub(crate) async fn claim_anew(&mut self) -> Result<(), String> {
+    pub(crate) async fn claim_again(&mut self) -> Result<(), String> {
         let before = self.held.epoch;
         let (until, mut backoff) = (Instant::now() + RECLAIM_LIMIT, Backoff::new(RECLAIM_EVERY.0, RECLAIM_EVERY.1));
         self.held = loop {
-            let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin)).await {
+            let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Usual)).await {
                 Ok(Ok(held)) => break held,
                 Ok(Err(Refuse::MountInUse)) => return Err(Refuse::MountInUse.text()),
                 // Its lease may be one that is over, which it has not heard yet.
@@ -193,7 +219,10 @@ impl Writer {
         }
         match self.splicer.take() {
             Some(splicer) => self.go_on(splicer),
-            None => self.live.fence(self.held.epoch),
+            None => {
+                self.live.fence(self.held.epoch);
+                self.live.set_needs_merge(false);
+            }
         }
         self.handle.set_epoch(self.held.epoch);
         Ok(())

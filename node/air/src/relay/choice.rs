@@ -9,17 +9,17 @@ use tokio::{
 };
 use tokio_util::task::TaskTracker;
 
-use super::{client::Client, error::FetchError, fetch::Fetch};
+use super::{client::Client, error::FetchError, fetch::Fetch, hls::StartAt};
 
 /// A URL that says nothing for so long is not waited for alone: the next one is asked as well.
 const NEXT_AFTER: Duration = Duration::from_millis(700);
 
-/// The first of these that brings sound, and its number; else why none does. `goes_on`: as [`Fetch::open`] has it.
+/// The first of these that brings sound, and its number; else why none does.
 pub(super) async fn first_of(
     client: &Client,
     tasks: &TaskTracker,
     urls: impl IntoIterator<Item = (usize, String)>,
-    goes_on: bool,
+    start: StartAt,
 ) -> Result<(usize, Fetch), String> {
     let (mut urls, mut why) = (urls.into_iter().peekable(), Vec::new());
     let mut asked: JoinSet<(usize, String, Result<Fetch, FetchError>)> = JoinSet::new();
@@ -41,7 +41,7 @@ pub(super) async fn first_of(
                 if let Some((at, url)) = urls.next() {
                     let (client, tasks) = (client.clone(), tasks.clone());
                     asked.spawn(async move {
-                        let opened = Fetch::open(&client, &tasks, &url, goes_on).await;
+                        let opened = Fetch::open(&client, &tasks, &url, start).await;
                         (at, url, opened)
                     });
                 }

@@ -12,6 +12,7 @@ use tokio::{
 };
 use tokio_util::task::TaskTracker;
 
+use super::hls::StartAt;
 use super::{choice::first_of, client::Client, error::FetchError, fetch::Fetch};
 
 /// Answers each path of the table, and closes the connection then. `HERE` stands for the server itself. A path that is there twice is
@@ -60,7 +61,8 @@ async fn a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_tak
     ])
     .await;
     let tasks = TaskTracker::new();
-    let mut fetch = Fetch::open(&anywhere(), &tasks, &format!("http://u:secret@{here}/list.m3u"), false).await.unwrap();
+    let mut fetch =
+        Fetch::open(&anywhere(), &tasks, &format!("http://u:secret@{here}/list.m3u"), StartAt::Usual).await.unwrap();
     assert_eq!((fetch.station.content_type.as_str(), fetch.station.ice["name"].as_str()), ("audio/mpeg", "X"));
     assert_eq!(fetch.station.url, format!("http://{here}/live"));
     assert_eq!(heard(&mut fetch).await, b"abcdef");
@@ -81,10 +83,10 @@ async fn chunks_are_undone_and_pieces_follow_each_other() {
     .await;
     let (client, tasks) = (anywhere(), TaskTracker::new());
     for (path, expected, in_pieces) in [("live", &b"abc"[..], false), ("hls", b"onelatetwo", true)] {
-        let mut fetch = Fetch::open(&client, &tasks, &format!("http://{here}/{path}"), false).await.unwrap();
+        let mut fetch = Fetch::open(&client, &tasks, &format!("http://{here}/{path}"), StartAt::Usual).await.unwrap();
         assert_eq!((heard(&mut fetch).await.as_slice(), fetch.station.in_pieces), (expected, in_pieces), "{path}");
     }
-    let again = Fetch::open(&client, &tasks, &format!("http://{here}/hls"), false).await;
+    let again = Fetch::open(&client, &tasks, &format!("http://{here}/hls"), StartAt::Usual).await;
     assert!(
         matches!(again, Err(FetchError::Playlist(why)) if why.contains("stands still")),
         "its last pieces were heard"
@@ -110,7 +112,7 @@ async fn each_step_is_checked_before_it_is_connected_to() {
         seen.lock().unwrap().push(ip.to_string());
         if ip.to_string() == "127.0.0.2" { Ok(()) } else { Err(format!("{ip} is private")) }
     });
-    let opened = Fetch::open(&client, &TaskTracker::new(), &format!("http://{at}/"), false).await;
+    let opened = Fetch::open(&client, &TaskTracker::new(), &format!("http://{at}/"), StartAt::Usual).await;
     assert!(matches!(opened, Err(FetchError::Forbidden(why)) if why == "127.0.0.1 is private"));
     assert_eq!(*asked.lock().unwrap(), ["127.0.0.2", "127.0.0.1"]);
 }
@@ -126,10 +128,12 @@ async fn the_first_url_that_brings_sound_is_taken() {
     let (client, tasks) = (anywhere(), TaskTracker::new());
     let urls =
         |paths: &[&str]| -> Vec<_> { paths.iter().map(|path| format!("http://{here}{path}")).enumerate().collect() };
-    let found = first_of(&client, &tasks, urls(&["/gone", "/page", "/live", "/live"]), false).await;
+    let found = first_of(&client, &tasks, urls(&["/gone", "/page", "/live", "/live"]), StartAt::Usual).await;
     assert_eq!(found.map(|(at, _)| at).ok(), Some(2));
-    let why =
-        first_of(&client, &tasks, urls(&["/gone", "/page", "/circle"]), false).await.map(|(at, _)| at).unwrap_err();
+    let why = first_of(&client, &tasks, urls(&["/gone", "/page", "/circle"]), StartAt::Usual)
+        .await
+        .map(|(at, _)| at)
+        .unwrap_err();
     for part in ["404", "text/html", "to no stream"] {
         assert!(why.contains(part), "{why}");
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Origin, RELAY_PRIORITY};
-use autoradio_media::Container;
+use autoradio_media::{Container, playout::SourceKind};
 use autoradio_policy::response_heads::Refuse;
 use bytes::BytesMut;
 use tokio::time::{Instant, sleep};
@@ -16,7 +16,7 @@ use super::{
 use crate::{
     context::Context,
     onair::Seat,
-    origin::{Body, Ended, Login, Pump, seize},
+    origin::{Body, Ended, Login, Pump, Urgency, seize},
 };
 
 /// Pieces of HLS may be late, and pages of FLAC are long where it is silent: nothing comes for so long then.
@@ -41,21 +41,29 @@ impl Puller<'_> {
             aside: CancellationToken::new(),
         };
         let origin = origin_of(&ctx, &station);
-        // Who listens already is given what he was not sent meanwhile, and no more: the rest is for when the next piece is late.
-        let ahead = self.live.silent_for().unwrap_or(PIECES_AHEAD).min(PIECES_AHEAD);
-        let (handle, held) = match seize(self.claims, &self.live, &origin, &seat).await {
-            Ok(seized) => seized,
-            Err(Refuse::MountInUse) => return After::Over,
-            Err(refuse) => {
-                tracing::debug!(mount = %self.name, "it is there, and the mount is not: {}", refuse.text());
-                return After::Again;
-            }
+        // A stalled station sends its old audio to each new connection, so a fallback plays on until new frames arrive.
+        let is_covered = self.is_covered();
+        let on_air = match is_covered {
+            true => None,
+            false => match seize(self.claims, &self.live, (&origin, &seat), Urgency::Usual).await {
+                Ok((handle, held)) => {
+                    self.claimed = Some(held.epoch);
+                    tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "fetched from another station");
+                    Some((handle, held))
+                }
+                Err(Refuse::MountInUse) => return After::Over,
+                Err(refuse) => {
+                    tracing::debug!(mount = %self.name, "cannot claim the mount for its relay: {}", refuse.text());
+                    return After::Again;
+                }
+            },
         };
-        self.claimed = Some(held.epoch);
-        tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "fetched from another station");
         let (live, began) = (self.live.clone(), Instant::now());
-        let pump = Pump::start(self.claims.clone(), live, seat, (origin, Login::own()), Some((handle, held))).await;
-        let mut pump = if station.in_pieces { pump.by_content().evenly(ahead) } else { pump.by_content() };
+        let kind = if station.in_pieces { SourceKind::Segmented } else { SourceKind::Live };
+        let pump =
+            Pump::start(self.claims.clone(), live, seat, (origin, Login::own()), on_air, kind).await.by_content();
+        let pump = if is_covered { pump.covered() } else { pump };
+        let mut pump = if station.in_pieces { pump.evenly(PIECES_AHEAD) } else { pump };
         let after = {
             let mut body = Body::framed(false, None, BytesMut::new());
             tokio::select! {
@@ -63,7 +71,7 @@ impl Puller<'_> {
                 after = self.look(at, &station) => Ok(after),
             }
         };
-        self.claimed = Some(pump.epoch());
+        self.claimed = pump.is_on_air().then(|| pump.epoch());
         if began.elapsed() < WELL {
             self.shunned = Some(at);
         }
@@ -122,7 +130,11 @@ impl Puller<'_> {
 
     /// Whether nothing comes for longer than a stream of this kind is silent.
     fn is_stalled(&self, station: &Station) -> bool {
-        let idle = self.live.source().map_or(Duration::ZERO, |source| source.idle);
+        let idle = self
+            .live
+            .source()
+            .filter(|source| source.priority == RELAY_PRIORITY)
+            .map_or(Duration::ZERO, |source| source.idle);
         let is_flac = || self.live.codec().contains("flac");
         idle >= self.stalled
             && (!station.in_pieces || idle >= STALLED_IN_PIECES)
@@ -139,6 +151,7 @@ fn origin_of(ctx: &Context, station: &Station) -> Origin {
         user_agent: format!("relay of {}", station.url),
         ice: station.ice.clone(),
         priority: RELAY_PRIORITY,
+        since_ms: Some(ctx.peers.keyring().time().now_ms()),
         ..Origin::default()
     }
 }

@@ -20,7 +20,7 @@ use url::Url;
 use super::{
     client::{Answer, Client},
     error::FetchError,
-    hls::Hls,
+    hls::{Hls, StartAt},
 };
 
 /// URLs that are asked for one stream: a playlist, one in it, and some that do not answer.
@@ -79,19 +79,19 @@ enum Step {
 }
 
 impl Fetch {
-    /// Follows a URL until sound comes; `goes_on`: of a stream that was heard a moment ago.
+    /// Follows a URL until sound comes.
     pub(super) async fn open(
         client: &Client,
         tasks: &TaskTracker,
         url: &str,
-        goes_on: bool,
+        start: StartAt,
     ) -> Result<Self, FetchError> {
         let first = Url::parse(url).map_err(|error| FetchError::Url(error.to_string()))?;
         let follow = async {
             let (mut next, mut why) = (VecDeque::from([first]), FetchError::Circle);
             for _ in 0..STEPS_MAX {
                 let Some(url) = next.pop_front() else { break };
-                match step(client, tasks, &url, goes_on).await {
+                match step(client, tasks, &url, start).await {
                     Ok(Step::Stream(fetch)) => return Ok(fetch),
                     Ok(Step::Urls(urls)) => urls.into_iter().rev().for_each(|url| next.push_front(url)),
                     Err(error) => why = error,
@@ -113,14 +113,14 @@ impl Fetch {
     }
 }
 
-async fn step(client: &Client, tasks: &TaskTracker, url: &Url, goes_on: bool) -> Result<Step, FetchError> {
+async fn step(client: &Client, tasks: &TaskTracker, url: &Url, start: StartAt) -> Result<Step, FetchError> {
     let mut answer = client.get(url).await?;
     let content_type = answer.head.content_type();
     if is_playlist(&content_type, answer.url.path()) {
         return match answer.playlist().await? {
             Listed::Urls(urls) => Ok(Step::Urls(urls)),
             Listed::Media(list) => {
-                let hls = Hls::open(client.clone(), answer.url.clone(), list, goes_on).await?;
+                let hls = Hls::open(client.clone(), answer.url.clone(), list, start).await?;
                 Ok(Step::Stream(Fetch::new(tasks, Station::of(&answer, true), |outlet| hls.run(outlet))))
             }
         };

@@ -18,6 +18,17 @@ use super::{
 /// piece plays.
 const LISTS_MAX: usize = 6;
 
+/// The segment at which a stream is joined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StartAt {
+    /// Near the end of the playlist.
+    Usual,
+    /// Further back, because the stream was playing a moment ago and continues where the log ends.
+    Overlap,
+    /// At one that has appeared since the playlist was last read, because a fallback is playing.
+    NewSegment,
+}
+
 /// A stream in pieces.
 pub(super) struct Hls {
     client: Client,
@@ -33,7 +44,12 @@ pub(super) struct Hls {
 
 impl Hls {
     /// The stream whose pieces this list names; the first one is there then.
-    pub(super) async fn open(client: Client, url: Url, list: MediaPlaylist, goes_on: bool) -> Result<Self, FetchError> {
+    pub(super) async fn open(
+        client: Client,
+        url: Url,
+        list: MediaPlaylist,
+        start: StartAt,
+    ) -> Result<Self, FetchError> {
         let read = Instant::now();
         if list.is_ended {
             return Err(FetchError::Playlist(
@@ -43,8 +59,16 @@ impl Hls {
         if client.still.has(&url, &list) {
             return Err(FetchError::Playlist("the playlist stands still: its station is off the air".into()));
         }
-        let first =
-            list.first(goes_on).ok_or_else(|| FetchError::Playlist("the playlist names no sound yet".into()))?;
+        let usual = list
+            .first(start == StartAt::Overlap)
+            .ok_or_else(|| FetchError::Playlist("the playlist names no sound yet".into()))?;
+        let first = match start {
+            StartAt::NewSegment => client.still.first_new(&url, &list, usual).ok_or_else(|| {
+                client.still.note(&url, &list);
+                FetchError::Playlist("waiting for a new segment in the playlist".into())
+            })?,
+            StartAt::Usual | StartAt::Overlap => usual,
+        };
         let (at, piece) = (first.sequence, client.get(&first.url).await?);
         Ok(Self { client, url, list, read, at, piece })
     }

@@ -8,7 +8,7 @@ use autoradio_process::backoff::{Backoff, jittered};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{choice::first_of, client::Client, fetch::Fetch};
+use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt};
 use crate::{
     context::Context,
     onair::LiveMount,
@@ -167,6 +167,11 @@ impl Puller<'_> {
         is_free && is_same && (!self.relay.on_demand || self.is_heard())
     }
 
+    /// Whether the mount's fallback is playing.
+    pub(super) fn is_covered(&self) -> bool {
+        self.ctx().raft.catalog().origins.get(self.name).is_some_and(|claim| claim.origin.is_fallback())
+    }
+
     /// Whether somebody listens to the mount, or waits for it.
     pub(super) fn is_heard(&self) -> bool {
         self.ctx().on_air.is_heard(self.name) || is_heard_elsewhere(&self.ctx().view.now(), self.name)
@@ -181,7 +186,11 @@ impl Puller<'_> {
 
     pub(super) async fn find(&self, order: Vec<usize>) -> Result<Found, String> {
         let urls = order.into_iter().filter_map(|at| Some((at, self.relay.urls.get(at)?.clone())));
-        let goes_on = self.live.silent_for().is_some_and(|silent| silent < RECENT);
-        first_of(&self.client, &self.ctx().tasks, urls.collect::<Vec<_>>(), goes_on).await
+        let start = match self.live.silent_for() {
+            _ if self.is_covered() => StartAt::NewSegment,
+            Some(silent) if silent < RECENT => StartAt::Overlap,
+            _ => StartAt::Usual,
+        };
+        first_of(&self.client, &self.ctx().tasks, urls.collect::<Vec<_>>(), start).await
     }
 }

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use autoradio_policy::relay::MediaPlaylist;
+use autoradio_policy::relay::{MediaPlaylist, Segment};
 use autoradio_text::redact;
 use url::Url;
 
@@ -32,6 +32,20 @@ impl StillLists {
     pub(super) fn has(&self, url: &Url, list: &MediaPlaylist) -> bool {
         still(url, list).is_some_and(|still| self.0.lock().expect(UNPOISONED).contains(&still))
     }
+
+    /// The first segment from `earliest` on that has appeared since the list was noted. `None` if it was never noted.
+    pub(super) fn first_new<'a>(
+        &self,
+        url: &Url,
+        list: &'a MediaPlaylist,
+        earliest: &'a Segment,
+    ) -> Option<&'a Segment> {
+        let url = redact::bare_url(url.as_str());
+        let (_, (_, noted)) = self.0.lock().expect(UNPOISONED).iter().find(|(of, _)| *of == url)?.clone();
+        let is_new = |segment: &&Segment| redact::bare_url(segment.url.as_str()) != noted;
+        // By URL, because some servers number each playlist from zero.
+        list.segments.iter().rev().take_while(|segment| segment.sequence >= earliest.sequence).take_while(is_new).last()
+    }
 }
 
 fn add(all: &mut VecDeque<Still>, still: Still) {
@@ -49,6 +63,21 @@ fn still(url: &Url, list: &MediaPlaylist) -> Option<Still> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_segments_after_the_noted_one_are_new() {
+        let url = Url::parse("http://a.example/x.m3u8").unwrap();
+        let list = |numbers: std::ops::Range<u64>| {
+            let segments: String = numbers.clone().map(|number| format!("#EXTINF:6,\n{number}.ts\n")).collect();
+            MediaPlaylist::parse(&format!("#EXTM3U\n#EXT-X-MEDIA-SEQUENCE:{}\n{segments}", numbers.start), &url)
+                .unwrap()
+        };
+        let lists = StillLists::default();
+        let first_new = |list: MediaPlaylist| lists.first_new(&url, &list, &list.segments[1]).map(|it| it.sequence);
+        assert_eq!(first_new(list(0..5)), None);
+        lists.note(&url, &list(0..5));
+        assert_eq!([list(0..5), list(2..7), list(20..25)].map(first_new), [None, Some(5), Some(21)]);
+    }
 
     #[test]
     fn a_list_is_still_until_it_has_another_end() {

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::pull::{Found, Puller};
-use crate::origin::claim;
+use crate::origin::{Urgency, claim};
 
 /// A node that did not answer for so long is likely to be dead: another connection is made before it is sure. Beyond
 /// the time that one question to it takes.
@@ -38,7 +38,7 @@ impl Puller<'_> {
             return Some(None);
         };
         let origin = Origin { node: me, priority: RELAY_PRIORITY, ..Origin::clone(&present) };
-        match claim(self.claims, &self.live, &origin).await {
+        match claim(self.claims, &self.live, &origin, Urgency::Usual).await {
             Ok(held) => Some(Some(held.epoch)),
             Err(refuse) => {
                 tracing::debug!(mount = %self.name, "its node fetches it on: {}", refuse.text());

@@ -70,7 +70,11 @@ impl Listening {
 
     /// Headers and burst, as soon as there is a frame to start at in a log that is not being copied; `None` if the mount ends first.
     pub async fn join(&mut self, burst: Burst) -> Option<Joined> {
-        let least = |log: &MountLog| burst.least(log.newest().and_then(|newest| log.container(newest.epoch)));
+        let live = self.live.clone();
+        let least = |log: &MountLog| {
+            let usual = burst.least(log.newest().and_then(|newest| log.container(newest.epoch)));
+            live.corrected_burst(usual, log.frames().next_back().map_or(0, |frame| frame.duration_us))
+        };
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();

@@ -1,6 +1,9 @@
 //! The place of a mount's source on this node, held for as long as its connection lives.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use super::{LiveMount, Source, UNPOISONED};
 
@@ -49,5 +52,29 @@ impl SourceHandle {
 impl Drop for SourceHandle {
     fn drop(&mut self) {
         let _former = self.live.source.lock().expect(UNPOISONED).take();
+    }
+}
+
+/// Guard for a source that is connected to this node and waits for the mount.
+#[derive(Debug)]
+pub(crate) struct WaitingSource(Arc<LiveMount>);
+
+impl WaitingSource {
+    pub(crate) fn new(live: &Arc<LiveMount>) -> Self {
+        live.waiting_sources.fetch_add(1, Ordering::Relaxed);
+        Self(live.clone())
+    }
+}
+
+impl Drop for WaitingSource {
+    fn drop(&mut self) {
+        self.0.waiting_sources.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl LiveMount {
+    /// Whether a source waits for the mount at this node.
+    pub(crate) fn has_waiting_source(&self) -> bool {
+        self.waiting_sources.load(Ordering::Relaxed) > 0
     }
 }

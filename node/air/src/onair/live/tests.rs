@@ -20,6 +20,8 @@ fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
         data: Bytes::from(vec![seq]),
     };
     live.append(seqs.map(frame).collect(), None).unwrap();
+    // As a batch from another node does.
+    live.set_lead_us(0);
 }
 
 #[tokio::test(start_paused = true)]

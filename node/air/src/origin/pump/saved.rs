@@ -3,7 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
-use autoradio_media::{Cut, Detector, Parser, Splicer, icy::IcyExtractor};
+use autoradio_media::{
+    Cut, Detector, Parser, Splicer,
+    icy::IcyExtractor,
+    playout::{SourceKind, is_timed},
+};
 use autoradio_policy::response_heads::Refuse;
 use autoradio_process::backoff::Backoff;
 use autoradio_text::Title;
@@ -13,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::{Login, Pump};
 use crate::{
     onair::{LiveMount, Seat},
-    origin::{Claims, Writer, seize},
+    origin::{Claims, Urgency, Writer, seize},
 };
 
 /// How long the source is left unread while the new process finds its cluster: what the kernel holds of it. Then it is read, and
@@ -34,15 +38,17 @@ pub(crate) struct SavedPump {
     splicer: Option<Splicer>,
     header: Option<Cut>,
     title: Option<Title>,
+    /// Whether the next frame must be a join point.
     joins: bool,
     icy: Option<IcyExtractor>,
     codec: String,
 }
 
 impl Pump {
-    /// Leaves its place on this node, and not its claim.
+    /// Gives up its slot on this node, but not its claim.
     pub(crate) fn save(self) -> SavedPump {
-        let Self { origin, login, epoch, writer, detector, parser, header, title, joins, icy, codec, .. } = self;
+        let joins = self.regulator.is_covered();
+        let Self { origin, login, epoch, writer, detector, parser, header, title, icy, codec, .. } = self;
         let (is_on_air, splicer) = (writer.is_some(), writer.and_then(Writer::into_splicer));
         SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec }
     }
@@ -51,24 +57,28 @@ impl Pump {
     pub(crate) async fn resume(claims: Claims, live: Arc<LiveMount>, seat: Seat, saved: SavedPump) -> Self {
         let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec } =
             saved;
-        let fresh = Self::start(claims, live, seat, (origin, login), None).await;
-        let mut pump = Self { epoch, detector, parser, header, title, joins, icy, codec, ..fresh };
+        let fresh = Self::start(claims, live, seat, (origin, login), None, SourceKind::Live).await;
+        let mut pump = Self { epoch, detector, parser, header, title, icy, codec, ..fresh };
+        pump.regulator.set_header(pump.header.clone());
+        pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
         let catalog = pump.claims.context().raft.catalog();
         // Between the two processes: its next epoch would be beyond the kick.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch >= epoch) {
             pump.seat.stop.cancel();
-        } else if is_on_air && let Some(writer) = pump.claim_again().await {
-            pump.go_on_with(writer, splicer);
+        } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
+            pump.go_on_with(writer, splicer, joins);
+        } else if pump.parser.is_some() {
+            pump.regulator.cover();
         }
         pump.junk = super::Junk::after(pump.skipped_bytes());
         pump.received();
         pump
     }
 
-    async fn claim_again(&self) -> Option<Writer> {
+    async fn claim_after_handover(&self) -> Option<Writer> {
         let (deadline, mut backoff) = (Instant::now() + CLAIM_LIMIT, Backoff::new(CLAIM_EVERY.0, CLAIM_EVERY.1));
         loop {
-            match seize(&self.claims, &self.live, &self.origin, &self.seat).await {
+            match seize(&self.claims, &self.live, (&self.origin, &self.seat), Urgency::Usual).await {
                 Ok((handle, held)) => {
                     return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
                 }
@@ -81,15 +91,24 @@ impl Pump {
         }
     }
 
-    fn go_on_with(&mut self, mut writer: Writer, splicer: Option<Splicer>) {
+    fn go_on_with(&mut self, mut writer: Writer, splicer: Option<Splicer>, joins: bool) {
         let nobody_between = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch);
         match splicer {
-            Some(splicer) if nobody_between => writer.go_on(splicer),
-            Some(_) => return self.return_with(writer),
+            Some(splicer) if nobody_between && !joins => {
+                writer.go_on(splicer);
+                self.regulator.resume();
+            }
+            Some(_) => {
+                self.regulator.cover();
+                return self.return_with(writer);
+            }
             // It is not known yet what it sends.
-            None => self.title.iter().for_each(|title| writer.title(title)),
+            None => {
+                self.title.iter().for_each(|title| writer.title(title));
+                self.regulator.go_on_air();
+            }
         }
         writer.handle().set_codec(self.codec.clone());
-        (self.epoch, self.writer) = (writer.epoch(), Some(writer));
+        (self.epoch, self.writer, self.waiting) = (writer.epoch(), Some(writer), None);
     }
 }

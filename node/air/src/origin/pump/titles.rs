@@ -1,6 +1,9 @@
 //! A source's titles: from outside, from within its sound, and the one that it begins with.
 
-use autoradio_media::icy::{IcyExtractor, Part};
+use autoradio_media::{
+    Piece,
+    icy::{IcyExtractor, Part},
+};
 use autoradio_policy::relay::title_of;
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -32,9 +35,7 @@ impl Pump {
 
     pub(super) fn title(&mut self, title: &Title) {
         self.title = Some(title.clone());
-        if let Some(writer) = &mut self.writer {
-            writer.title(title);
-        }
+        self.enqueue([Piece::Title(title.clone())]);
     }
 
     /// What takes the place of the log's title until the source says one, where that is somebody else's.

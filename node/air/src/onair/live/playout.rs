@@ -1,0 +1,122 @@
+//! A mount's playout clock on this node (`docs/continuity.md`).
+
+use std::time::Duration;
+
+use autoradio_machine::Mount;
+use autoradio_media::playout::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+
+use super::{LiveMount, UNPOISONED};
+use crate::onair::Burst;
+
+/// A new listener gets at least this much, whatever the deficit, in microseconds.
+const BURST_US_MIN: i64 = 1_000_000;
+/// A lower bit rate is silence, which does not lengthen the burst.
+const BITS_PER_S_MIN: u64 = 24_000;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Playout {
+    clock: PlayoutClock,
+    /// Whether the newest frames are a fallback's.
+    is_fallback: bool,
+    /// Whether the mount has a fallback, which will repay a deficit.
+    has_fallback: bool,
+    /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
+    needs_merge: bool,
+}
+
+fn burst_of(settings: Option<&Mount>) -> Burst {
+    settings.and_then(|mount| mount.burst_ms).map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())))
+}
+
+fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u32) -> PlayerBuffer {
+    let bytes_us = if bits_per_s < BITS_PER_S_MIN { 0 } else { burst_bytes as u64 * 8_000_000 / bits_per_s };
+    let [least, most, frame] = [burst_us, burst_us.max(bytes_us), frame_us.into()].map(Duration::from_micros);
+    let buffer = PlayerBuffer { least, most, frame };
+    // With a very short burst, a stall that is tolerated must still be repaid.
+    PlayerBuffer { most: most.max(buffer.stall_limit()), ..buffer }
+}
+
+impl LiveMount {
+    fn with_playout<R>(&self, f: impl FnOnce(&mut Playout) -> R) -> R {
+        f(&mut self.playout.lock().expect(UNPOISONED))
+    }
+
+    /// The time by which the playout clock runs.
+    pub(crate) fn playout_time(&self) -> Duration {
+        self.clock.total()
+    }
+
+    /// Calls `f` with the playout clock and its current time.
+    pub(crate) fn with_playout_clock<R>(&self, f: impl FnOnce(&mut PlayoutClock, Duration) -> R) -> R {
+        let now = self.playout_time();
+        self.with_playout(|playout| f(&mut playout.clock, now))
+    }
+
+    /// [`PlayoutClock::lead_us`] now.
+    pub(crate) fn lead_us(&self) -> Option<i64> {
+        self.with_playout_clock(|clock, now| clock.lead_us(now))
+    }
+
+    /// [`PlayoutClock::deficit`] now.
+    pub(crate) fn deficit(&self) -> Option<Duration> {
+        self.with_playout_clock(|clock, now| clock.deficit(now))
+    }
+
+    pub(crate) fn set_lead_us(&self, lead_us: i64) {
+        self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
+    }
+
+    /// Whether the newest frames are a fallback's.
+    pub(crate) fn ends_with_fallback(&self) -> bool {
+        self.with_playout(|playout| playout.is_fallback)
+    }
+
+    pub(crate) fn set_ends_with_fallback(&self, is_fallback: bool) {
+        self.with_playout(|playout| playout.is_fallback = is_fallback);
+    }
+
+    pub(crate) fn set_has_fallback(&self, has_fallback: bool) {
+        self.with_playout(|playout| playout.has_fallback = has_fallback);
+    }
+
+    /// Whether the source on this node must begin a merge epoch.
+    pub(crate) fn needs_merge(&self) -> bool {
+        self.with_playout(|playout| playout.needs_merge)
+    }
+
+    pub(crate) fn set_needs_merge(&self, needs_merge: bool) {
+        self.with_playout(|playout| playout.needs_merge = needs_merge);
+    }
+
+    /// The audio that this mount's players have buffered while the lead is zero.
+    pub(crate) fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
+        self.with_log(|log| {
+            let burst = burst_of(settings).least(log.newest().and_then(|newest| log.container(newest.epoch)));
+            buffer_of(burst, log.bitrate_bits_per_s(), log.frames().next_back().map_or(0, |frame| frame.duration_us))
+        })
+    }
+
+    /// [`LiveMount::player_buffer`] of a mount without a log.
+    pub(crate) fn usual_buffer(settings: &Mount) -> PlayerBuffer {
+        buffer_of(burst_of(Some(settings)).least(None), 0, 0)
+    }
+
+    /// Gives up on the part of the deficit for which players have been dry.
+    pub(crate) fn limit_deficit(&self, settings: Option<&Mount>) {
+        let most = self.player_buffer(settings).most;
+        self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));
+    }
+
+    /// Corrects a new listener's burst (microseconds and bytes) by the lead, so that it ends up with the same buffer as the others.
+    pub(super) fn corrected_burst(&self, (burst_us, bytes): (u64, usize), frame_us: u32) -> (u64, usize) {
+        // In steps, so that listeners who join together share one burst.
+        let lead_us = self.lead_us().unwrap_or(0) / TOLERANCE_US * TOLERANCE_US;
+        let is_usual = lead_us.abs() <= TOLERANCE_US + i64::from(frame_us);
+        let burst = micros(Duration::from_micros(burst_us));
+        if is_usual || burst <= BURST_US_MIN || (lead_us < 0 && !self.with_playout(|playout| playout.has_fallback)) {
+            return (burst_us, bytes);
+        }
+        let corrected = duration(burst.saturating_add(lead_us).max(BURST_US_MIN));
+        (u64::try_from(corrected.as_micros()).unwrap_or(burst_us), if lead_us < 0 { 0 } else { bytes })
+    }
+}

@@ -1,0 +1,98 @@
+//! Writes and deletes a mount's claim in the replicated store.
+
+use std::time::Duration;
+
+use autoradio_cluster::raft::{RaftError, RaftHandle};
+use autoradio_machine::{
+    Command, LeaseId, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin, origin_key,
+    release_origin,
+};
+use autoradio_store::Proposed;
+use autoradio_watched::News;
+use tokio::time::timeout;
+
+/// How long a node that has just started, or lost its lease, is given to get one.
+const LEASE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long deleting a claim may take; the sweep tries again.
+const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why a claim was not stored.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StoreError {
+    /// The caller has to decide again.
+    #[error("the claim or this node's lease has changed")]
+    Changed,
+    #[error("no majority of the cluster can be reached, so no mount can be claimed here")]
+    NoMajority,
+    #[error("the mount cannot be claimed: {0}")]
+    Raft(#[from] RaftError),
+}
+
+/// The epoch and the mod revision of the mount's stored claim.
+fn stored(raft: &RaftHandle, mount: &MountName) -> Option<(u64, Revision)> {
+    let range = raft.read(|machine| machine.range(&RangeRequest { key: origin_key(mount), ..RangeRequest::default() }));
+    let kv = range.ok()?.kvs.into_iter().next()?;
+    let epoch = Origin::from_json(&kv.value).ok().and_then(|origin| origin.epoch);
+    Some((epoch.unwrap_or(kv.mod_revision.unsigned_abs()), kv.mod_revision))
+}
+
+/// Stores a claim, unless the store has one with a higher epoch than `replaces`. Returns its revision and its lease.
+pub(super) async fn store(
+    raft: &RaftHandle,
+    mount: &MountName,
+    origin: &Origin,
+    replaces: u64,
+) -> Result<(u64, LeaseId), StoreError> {
+    let lease = node_lease(raft).await?;
+    let (present, revision) = stored(raft, mount).unwrap_or_default();
+    if present > replaces {
+        return Err(StoreError::Changed);
+    }
+    match propose(raft, Command::Txn(claim_origin(mount, revision, origin, lease))).await {
+        Ok(Proposed { response: Response::Txn { succeeded: true, .. }, revision, .. }) => {
+            Ok((revision.unsigned_abs(), lease))
+        }
+        // The other claim is in the catalog now, because the proposal was applied here.
+        Ok(_) => Err(StoreError::Changed),
+        Err(error) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {
+            // This node was cut off, and does not know yet that its lease has expired. It gets another at once.
+            let renewed = timeout(LEASE_TIMEOUT, raft.watch_node_lease().until(|now| *now != Some(lease))).await;
+            Err(if renewed.is_ok() { StoreError::Changed } else { error.into() })
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Proposes a claim, and again if the leader changes meanwhile: a leader that lost its power never responds. If the first
+/// proposal was applied after all, the claim is this node's own.
+async fn propose(raft: &RaftHandle, command: Command) -> Result<Proposed, RaftError> {
+    let mut status = raft.watch_status();
+    let asked = status.latest().leader;
+    tokio::select! {
+        proposed = raft.propose(command.clone()) => return proposed,
+        Ok(_) = status.until(|now| now.leader.is_some() && now.leader != asked) => {}
+    }
+    raft.propose(command).await
+}
+
+async fn node_lease(raft: &RaftHandle) -> Result<LeaseId, StoreError> {
+    let (mut leases, mut leaders) = (raft.watch_node_lease(), raft.watch_leader());
+    let found = timeout(LEASE_TIMEOUT, async {
+        // The lease remains while there is no leader, but nothing can be stored then.
+        leaders.until(Option::is_some).await?;
+        leases.until(Option::is_some).await
+    });
+    found.await.ok().and_then(Result::ok).flatten().ok_or(StoreError::NoMajority)
+}
+
+/// Deletes the stored claim if it has this epoch. After a failure the sweep tries again.
+pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
+    let Some((_, revision)) = stored(raft, mount).filter(|(stored, _)| *stored == epoch && raft.has_majority()) else {
+        return;
+    };
+    match timeout(DELETE_TIMEOUT, raft.propose(Command::Txn(release_origin(mount, revision.unsigned_abs())))).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(error)) => tracing::debug!(%mount, %error, "cannot delete a released claim; retrying"),
+        Err(_) => tracing::debug!(%mount, "deleting a released claim timed out; retrying"),
+    }
+}
