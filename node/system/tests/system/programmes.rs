@@ -21,18 +21,18 @@ const LIVE: u32 = 400;
 const LOOP: u32 = 800;
 const DJ: u32 = 1_200;
 
-fn mount(cluster: &Cluster, path: &str, options: &[&str]) -> Credentials {
+pub(super) fn mount(cluster: &Cluster, path: &str, options: &[&str]) -> Credentials {
     let made = cluster.json(1, &[&["create-mount", path], options].concat());
     credentials(path, "source", &made["password"])
 }
 
-fn credentials(mount: &str, username: &str, password: &Value) -> Credentials {
+pub(super) fn credentials(mount: &str, username: &str, password: &Value) -> Credentials {
     let password = password.as_str().expect("a password").to_owned();
     Credentials { mount: mount.into(), username: username.into(), password }
 }
 
 /// Waits until node 3 says that the mount is heard, by a source or by this fallback.
-fn wait_heard(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
+pub(super) fn wait_heard(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
     wait_until(&format!("{mount} with {fallback:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
         let is_heard = shown["origin"].is_string() && shown["waiting"] == false;

@@ -177,7 +177,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     println!("{sum}");
     // What brings the terminal back to itself stands before it.
     assert!(sum.contains("3 times a node died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
-    // 38 seconds were played, and for the last ten there was no majority to take the encoder.
+    // 38 seconds were played, and every node has died in turn.
     let heard = sum.split("of ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 

@@ -9,17 +9,17 @@ use autoradio_system::{
 use serde_json::Value;
 
 /// For anything, on a machine that does much else.
-const LIMIT: Duration = Duration::from_secs(40);
+pub(super) const LIMIT: Duration = Duration::from_secs(40);
 /// More than a second of any of the streams: listeners are written once a second.
-const HEARD_BYTES: u64 = 17_000;
+pub(super) const HEARD_BYTES: u64 = 17_000;
 /// Of MP3.
 const BYTES_PER_S: usize = 16_000;
 /// Makes packets that all differ.
-const NOISE: &str = "ffmpeg -v error -nostdin -f lavfi -i anoisesrc=c=pink:r=48000:a=0.3";
-const LOG: &str = "send.log";
+pub(super) const NOISE: &str = "ffmpeg -v error -nostdin -f lavfi -i anoisesrc=c=pink:r=48000:a=0.3";
+pub(super) const LOG: &str = "send.log";
 
 /// `radioctl send` on the client, with these further words, in a shell line at the place of `SEND`. It knows one node.
-fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job {
+pub(super) fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job {
     let secret = cluster.testbed.folder("studio").join(format!("{log}.password"));
     let password = cluster.create_mount(2, mount).password;
     std::fs::write(&secret, &password).expect("a file is written");
@@ -36,7 +36,7 @@ fn said(cluster: &Cluster, log: &str) -> Value {
 }
 
 /// The node that the sender is at.
-fn origin(cluster: &Cluster, log: &str) -> usize {
+pub(super) fn origin(cluster: &Cluster, log: &str) -> usize {
     let at = || {
         let said = Some(said(cluster, log)).filter(|said| said["state"] == "on_air" && said["problem"] == "")?;
         said["node"].as_str()?.strip_prefix("host")?.parse().ok()
@@ -44,7 +44,7 @@ fn origin(cluster: &Cluster, log: &str) -> usize {
     wait_until("the sender is on air", LIMIT, at).0
 }
 
-fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
+pub(super) fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
     let starts = || {
         let mut recording = Recording::start(&cluster.testbed, name, Host::Node(n), mount);
         wait_until("an answer", LIMIT, || (!recording.is_empty() || !recording.connected()).then_some(()));
@@ -54,7 +54,7 @@ fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Recording {
 }
 
 /// How many packets the recordings have, and how many of those that the encoder made between them are lost and doubled.
-fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, usize) {
+pub(super) fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, usize) {
     let made = packets(made);
     let index: BTreeMap<&str, usize> = made.iter().enumerate().map(|(i, p)| (p.hash.as_str(), i)).collect();
     assert_eq!(index.len(), made.len(), "every packet differs from every other");
