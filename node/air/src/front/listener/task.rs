@@ -148,12 +148,14 @@ async fn next(
     hold: Duration,
     held: impl Fn(Duration) -> bool,
 ) -> Result<Option<Chunk>, Ended> {
+    // Outside the loop: its wait is longer than one poll.
+    let mut hung_up = std::pin::pin!(hangs_up(stream));
     loop {
         let left = hold.saturating_sub(listening.silent_for());
         let left = if left.is_zero() { LOOK_EVERY } else { left.min(STARVED_POLL_EVERY) };
         let waited = tokio::select! {
             waited = timeout(left, listening.chunk_after(number)) => waited,
-            () = hangs_up(stream) => return Err(Ended::Gone),
+            () = &mut hung_up => return Err(Ended::Gone),
         };
         match waited {
             Ok(Ok(Some(chunk))) => return Ok(Some(chunk)),
