@@ -3,6 +3,7 @@
 //! Each mount log has a [`PlayoutClock`], which compares the audio in the log with the time that has passed. Each source has a
 //! [`Regulator`], which decides from that clock which frames to play, hold or drop, and which gaps to fill.
 
+mod fork_offset;
 mod queue;
 mod regulator;
 #[cfg(test)]
@@ -11,6 +12,7 @@ mod trend;
 
 use std::time::Duration;
 
+pub use fork_offset::ForkOffset;
 pub use regulator::{Regulator, SourceKind, Step};
 pub use trend::LeadTrend;
 
@@ -20,7 +22,9 @@ pub const TOLERANCE_US: i64 = 500_000;
 /// The part of a player's buffer that is reserved for starting a fallback and delivering its first frames.
 const SWITCH_TIME: Duration = Duration::from_millis(1_500);
 /// A subscriber that would be sent this much more than it lacks has played another programme, in microseconds.
-const FORK_US: i64 = 1_500_000;
+const FORK_US: i64 = TOLERANCE_US;
+/// The round-trip time between continents, in microseconds.
+const ROUND_TRIP_US_MAX: i64 = 300_000;
 
 /// A duration in microseconds.
 #[must_use]
@@ -69,6 +73,13 @@ impl PlayoutClock {
         self.end_us = Some(micros(now).saturating_add(lead_us));
     }
 
+    /// Adopts an upstream's lead. That is too high by the time it took to arrive, which would add up over many takeovers, so a
+    /// slightly lower lead of this clock is kept.
+    pub fn follow(&mut self, now: Duration, lead_us: i64) {
+        let own_us = self.lead_us(now).unwrap_or(lead_us);
+        self.set_lead(now, own_us.clamp(lead_us.saturating_sub(ROUND_TRIP_US_MAX), lead_us));
+    }
+
     /// Counts audio that was appended to the log.
     pub fn advance(&mut self, now: Duration, audio_us: i64) {
         if audio_us > 0 {
@@ -104,8 +115,9 @@ impl PlayerBuffer {
 /// How much audio to send to a subscriber whose newest frame is not in this log, if not all of the `backlog_us` after that frame.
 ///
 /// After a partition the subscriber has played another programme for the same time. It lacks only the difference of the leads.
+/// If its lead is the higher one, it must be sent nothing until this log has caught up.
 #[must_use]
 pub fn lacked_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
-    let lacked_us = own_lead_us.saturating_sub(subscriber_lead_us).max(0);
-    (backlog_us > lacked_us.saturating_add(FORK_US)).then(|| duration(lacked_us))
+    let lacked_us = own_lead_us.saturating_sub(subscriber_lead_us);
+    (backlog_us > lacked_us.saturating_add(FORK_US).max(0)).then(|| duration(lacked_us))
 }

@@ -34,10 +34,17 @@ pub fn by_clock(now_ms: u64) -> u64 {
 }
 
 /// The node's next epoch: above `highest`, and at least the current time, so that later claims also sort after unknown ones.
+/// It leaves a tick free for [`between`].
 #[must_use]
 pub fn next(highest: u64, now_ms: u64, tag: u16) -> u64 {
-    let tick = (by_clock(now_ms) >> TAG_BITS).max((highest >> TAG_BITS) + 1);
+    let tick = (by_clock(now_ms) >> TAG_BITS).max((highest >> TAG_BITS) + 2);
     tick.saturating_mul(1 << TAG_BITS) | u64::from(tag)
+}
+
+/// An epoch of this node above `highest` and below `upper`, for audio that it inserts into its own copy of a log.
+#[must_use]
+pub fn between(highest: u64, upper: u64, tag: u16) -> Option<u64> {
+    Some(((highest >> TAG_BITS) + 1).saturating_mul(1 << TAG_BITS) | u64::from(tag)).filter(|epoch| *epoch < upper)
 }
 
 /// The epoch `seconds` after this one.
@@ -82,6 +89,8 @@ mod tests {
             let epoch = next(highest, now_ms, tag);
             prop_assert!(epoch > highest);
             prop_assert_eq!(epoch as u16, tag);
+            prop_assert!(between(highest, epoch, u16::MAX).is_some_and(|it| highest < it && it < epoch));
+            prop_assert_eq!(between(epoch, epoch + 1, tag), None);
             prop_assert!(next(0, now_ms + 100, 0) > next(0, now_ms, tag) || now_ms < FIRST_MS);
         }
     }

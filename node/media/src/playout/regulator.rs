@@ -90,8 +90,8 @@ pub struct Regulator {
     trend: LeadTrend,
     /// A steady deficit that is filled at the next join point.
     shortfall: Option<Duration>,
-    /// The start of the drift window, and the shortest queue in it.
-    window: Option<(Duration, i64)>,
+    /// The start of the drift window, and the shortest and the longest queue in it.
+    window: Option<(Duration, i64, i64)>,
     /// The queue that the source has had from its start: it is a reserve, not drift.
     reserve_us: Option<i64>,
 }
@@ -296,14 +296,16 @@ impl Regulator {
             return Some(Step::Fill(shortfall.min(clock.deficit(now)?)));
         }
         let queued_us = self.queue.audio_us();
-        let (start, shortest_us) = self.window.get_or_insert((now, queued_us));
-        *shortest_us = queued_us.min(*shortest_us);
+        let (start, shortest_us, longest_us) = self.window.get_or_insert((now, queued_us, queued_us));
+        (*shortest_us, *longest_us) = (queued_us.min(*shortest_us), queued_us.max(*longest_us));
         if now < *start + DRIFT_WINDOW {
             return None;
         }
-        let shortest_us = *shortest_us;
+        // A stall shortens the queue only for a moment, so it must not lower the reserve. Segments have a fixed reserve for that.
+        let (shortest_us, level_us) =
+            (*shortest_us, if self.kind == SourceKind::Segmented { *shortest_us } else { *longest_us });
         self.window = None;
-        let reserve_us = self.reserve_us.map_or(shortest_us, |reserve| reserve.min(shortest_us)).max(self.kept_us());
+        let reserve_us = self.reserve_us.map_or(level_us, |reserve| reserve.min(level_us)).max(self.kept_us());
         self.reserve_us = Some(reserve_us);
         let gain_us = shortest_us - reserve_us;
         let may_drop = self.kind != SourceKind::File && !self.is_full();

@@ -173,6 +173,48 @@ fn burst_of_a_new_source_is_held_and_not_lost() {
 }
 
 #[test]
+fn burst_that_arrives_slowly_is_not_dropped_as_drift() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.go_on_air();
+    for _ in 0..40 {
+        station.now += station.frame;
+        station.send(4);
+    }
+    station.live(120);
+    assert_eq!(station.played.len(), 1);
+}
+
+#[test]
+fn stall_does_not_turn_the_reserve_into_drift() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.go_on_air();
+    station.send(160);
+    station.live(30);
+    for _ in 0..80 {
+        station.now += station.frame;
+        station.send(0);
+    }
+    station.send(80);
+    station.live(60);
+    assert_eq!(station.played.len(), 1);
+}
+
+#[test]
+fn latency_does_not_shift_the_clock_at_each_takeover() {
+    let (mut one, mut other, mut now) = (PlayoutClock::default(), PlayoutClock::default(), Duration::ZERO);
+    one.set_lead(now, 0);
+    for _ in 0..20 {
+        let lead_us = one.lead_us(now).unwrap();
+        now += Duration::from_millis(100);
+        other.follow(now, lead_us);
+        std::mem::swap(&mut one, &mut other);
+    }
+    assert_eq!(one.lead_us(Duration::ZERO), Some(0));
+}
+
+#[test]
 fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
     for period_us in [499_900, 500_100] {
         let mut station = Station::new(SourceKind::Live, 500);
@@ -190,4 +232,5 @@ fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
 fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
     assert_eq!(lacked_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
     assert_eq!(lacked_after_fork(25_000_000, 0, -25_000_000), None, "it has played nothing");
+    assert_eq!(lacked_after_fork(0, -3_000_000, 0), None, "this log is behind");
 }

@@ -1,0 +1,84 @@
+//! Keeps listeners' buffers at the burst when their node changes to the other side's log after a partition.
+
+use std::time::Duration;
+
+use super::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+
+/// A larger offset comes from a log that was out of date, whose listeners have left. In microseconds.
+const OFFSET_US_MAX: i64 = 3 * TOLERANCE_US;
+
+/// How much more audio this node's listeners have received than its clock shows, in microseconds.
+///
+/// A node adopts its upstream's lead. After a fork that is not its listeners' lead, and the differences of several forks would add up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ForkOffset(i64);
+
+impl ForkOffset {
+    /// The lead of this node's listeners, which it sends when it subscribes.
+    #[must_use]
+    pub fn lead_us(self, clock: PlayoutClock, now: Duration) -> Option<i64> {
+        clock.lead_us(now).map(|lead| lead.saturating_add(self.0))
+    }
+
+    /// The audio to insert before a batch that does not continue the log. `start_lead_us` is the batch's lead less its play time.
+    #[must_use]
+    pub fn shortfall(
+        self,
+        clock: PlayoutClock,
+        now: Duration,
+        start_lead_us: i64,
+        buffer: PlayerBuffer,
+    ) -> Option<Duration> {
+        let lead_us = self.lead_us(clock, now)?.max(-micros(buffer.most));
+        Some(start_lead_us.saturating_sub(lead_us)).filter(|gap_us| *gap_us > TOLERANCE_US).map(duration)
+    }
+
+    /// Adopts the lead of such a batch after it was appended, and remembers the difference.
+    pub fn adopt(&mut self, clock: &mut PlayoutClock, now: Duration, lead_us: i64) {
+        let offset_us = self.lead_us(*clock, now).map_or(0, |own| own.saturating_sub(lead_us));
+        self.0 = if (-OFFSET_US_MAX..=OFFSET_US_MAX).contains(&offset_us) { offset_us } else { 0 };
+        clock.set_lead(now, lead_us);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::playout::lacked_after_fork;
+
+    const NOW: Duration = Duration::from_secs(100);
+    const BUFFER: PlayerBuffer =
+        PlayerBuffer { least: Duration::from_secs(5), most: Duration::from_secs(5), frame: Duration::ZERO };
+
+    /// A node whose own side had this lead at each of two forks, while the other side had none.
+    fn at_second_fork(lead_us: i64) -> (ForkOffset, PlayoutClock) {
+        let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
+        clock.set_lead(NOW, lead_us);
+        assert_eq!((offset.shortfall(clock, NOW, 0, BUFFER), lacked_after_fork(25_000, 0, lead_us)), (None, None));
+        offset.adopt(&mut clock, NOW, 0);
+        clock.set_lead(NOW, lead_us);
+        (offset, clock)
+    }
+
+    #[test]
+    fn small_losses_are_filled_when_they_add_up() {
+        let (offset, clock) = at_second_fork(-400_000);
+        assert_eq!(offset.shortfall(clock, NOW, 0, BUFFER), Some(Duration::from_millis(800)));
+    }
+
+    #[test]
+    fn small_gains_are_skipped_when_they_add_up() {
+        let (offset, clock) = at_second_fork(400_000);
+        assert_eq!(lacked_after_fork(25_000, 0, offset.lead_us(clock, NOW).unwrap()), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn outdated_log_is_filled_by_one_burst_at_most_and_leaves_no_offset() {
+        let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
+        clock.set_lead(NOW, -90_000_000);
+        assert_eq!(offset.shortfall(clock, NOW, 0, BUFFER), Some(BUFFER.most));
+        assert_eq!(offset.shortfall(clock, NOW, -40_000_000, BUFFER), None);
+        offset.adopt(&mut clock, NOW, 0);
+        assert_eq!(offset.lead_us(clock, NOW), Some(0));
+    }
+}
