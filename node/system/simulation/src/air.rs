@@ -1,4 +1,5 @@
 //! Source leases and mount logs: who is the origin, and whose frames are taken (ARCHITECTURE §5.2 and 3).
+//! Claims are those below feature level 4; [`crate::continuity`] simulates the others.
 //!
 //! The claims are the machine's, who may take over is the policy's, and the logs are media's own; only what carries them
 //! about is made anew here, and worse than the fabric: an origin pushes to everybody until it is told to stop.

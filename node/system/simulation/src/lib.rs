@@ -5,10 +5,13 @@
 //! Each node has a runtime of its own, whose clock stands still while it is not driven. So a node is paused by not
 //! driving it (and its clock jumps when it goes on, as after SIGSTOP), and is killed by dropping its runtime; its disk
 //! then keeps what was synced. [`simulate`] runs a [`Scenario`] and gives what its checkers found.
+//!
+//! [`continuity`] is a second simulation, of the audio that listeners hear during such faults.
 
 mod air;
 mod alone;
 mod client;
+pub mod continuity;
 mod dice;
 mod disk;
 mod findings;

@@ -1,4 +1,5 @@
 //! Seeds, determinism, and planted faults.
 
+mod continuity;
 mod planted;
 mod seeds;
