@@ -28,7 +28,7 @@ const HOLDER_LIMIT: Duration = Duration::from_millis(500);
 /// How long the other nodes are asked for the end of a mount's log.
 const HEADS_LIMIT: Duration = Duration::from_millis(300);
 /// The same before an epoch begins, for nodes that were heard of late. One that is only busy may have frames that nobody else has, and
-/// its listeners would hear them twice; all others have cushions for longer than this.
+/// its listeners would hear them twice. The wait is shorter when listeners' buffers are low.
 const LIVING_LIMIT: Duration = Duration::from_secs(2);
 /// Before such a node is asked again, whose connection broke: the first wait, and the longest.
 const ASK_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
@@ -41,8 +41,8 @@ impl Elsewhere for Fabric {
         ask_holder(self.ctx(), node, live).await
     }
 
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>) {
-        fetch_tail(self.ctx(), live, epoch, gone).await;
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, priority): (u64, i32), gone: Option<(NodeId, Duration)>) {
+        fetch_tail(self.ctx(), live, &HeadRequest { epoch, priority: Some(priority), ..request(live) }, gone).await;
     }
 }
 
@@ -55,8 +55,8 @@ async fn head(ctx: &Context, node: NodeId, request: HeadRequest, limit: Duration
     }
 }
 
-fn request(live: &LiveMount, epoch: u64) -> HeadRequest {
-    HeadRequest { mount: live.name().to_string(), epoch }
+fn request(live: &LiveMount) -> HeadRequest {
+    HeadRequest { mount: live.name().to_string(), ..HeadRequest::default() }
 }
 
 /// Why a node does not say how far its log goes.
@@ -77,7 +77,7 @@ fn is_refused(status: &tonic::Status) -> bool {
 
 /// Asks the holder of a mount's claim about its source.
 async fn ask_holder(ctx: &Context, node: NodeId, live: &LiveMount) -> HolderAnswer {
-    match head(ctx, node, request(live, 0), HOLDER_LIMIT).await {
+    match head(ctx, node, request(live), HOLDER_LIMIT).await {
         Ok(reply) => HolderAnswer::Answered {
             has_source: reply.has_source,
             source_idle_ms: reply.source_idle_ms,
@@ -89,18 +89,20 @@ async fn ask_holder(ctx: &Context, node: NodeId, live: &LiveMount) -> HolderAnsw
 }
 
 /// Fetches the frames of former epochs that another node has and this one lacks.
-async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>) {
+async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, request: &HeadRequest, gone: Option<(NodeId, Duration)>) {
     let view = ctx.view.now();
+    let stall_limit = live.player_buffer(view.catalog.mounts.get(live.name()).map(Arc::as_ref)).stall_limit();
+    let buffered = stall_limit.saturating_sub(live.deficit().unwrap_or_default());
     let limit = |node| match gone {
         Some((gone, limit)) if gone == node => limit,
-        _ if is_alive(&view, node) => LIVING_LIMIT,
+        _ if is_alive(&view, node) => buffered.clamp(HEADS_LIMIT, LIVING_LIMIT),
         _ => HEADS_LIMIT,
     };
-    let mut heads = heads(ctx, live, epoch, others(ctx).map(|node| (node, limit(node)))).await;
+    let mut heads = heads(ctx, request, others(ctx).map(|node| (node, limit(node)))).await;
     if gone.is_some_and(|(gone, _)| heads.iter().all(|(_, node)| *node != gone)) {
         // It was not told to end, and may have fed the others until they heard of the claim.
         let again: Vec<_> = heads.iter().map(|(_, node)| (*node, HEADS_LIMIT)).collect();
-        heads.extend(self::heads(ctx, live, epoch, again.into_iter()).await);
+        heads.extend(self::heads(ctx, request, again.into_iter()).await);
     }
     let Some((node, newest)) = beyond(live, heads) else { return };
     let fetched = tokio::time::timeout(FETCH_LIMIT, fetch(ctx, live, node, newest)).await;
@@ -112,7 +114,7 @@ async fn fetch_tail(ctx: &Context, live: &Arc<LiveMount>, epoch: u64, gone: Opti
 
 /// The node whose log goes furthest beyond this one's.
 pub(super) async fn furthest(ctx: &Context, live: &LiveMount) -> Option<(NodeId, Position)> {
-    beyond(live, heads(ctx, live, 0, others(ctx).map(|node| (node, HEADS_LIMIT))).await)
+    beyond(live, heads(ctx, &request(live), others(ctx).map(|node| (node, HEADS_LIMIT))).await)
 }
 
 fn others(ctx: &Context) -> impl Iterator<Item = NodeId> + Send + use<> {
@@ -128,13 +130,12 @@ fn beyond(live: &LiveMount, heads: Vec<(Position, NodeId)>) -> Option<(NodeId, P
 /// Where the logs of those nodes end that say so, each within its time; nothing more comes there of the epochs before this one.
 async fn heads(
     ctx: &Context,
-    live: &LiveMount,
-    epoch: u64,
+    request: &HeadRequest,
     nodes: impl Iterator<Item = (NodeId, Duration)>,
 ) -> Vec<(Position, NodeId)> {
     let mut asked = JoinSet::new();
     for (node, limit) in nodes {
-        let (ctx, request, until) = (ctx.clone(), request(live, epoch), Instant::now() + limit);
+        let (ctx, request, until) = (ctx.clone(), request.clone(), Instant::now() + limit);
         asked.spawn(async move {
             let mut backoff = Backoff::new(ASK_EVERY.0, ASK_EVERY.1);
             loop {
@@ -150,7 +151,7 @@ async fn heads(
 }
 
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, upto: Position) -> Result<(), tonic::Status> {
-    let mut feed = Feed::open(ctx, live, node).await?;
+    let mut feed = Feed::open(ctx, live, node, true).await?;
     while live.newest() < Some(upto) {
         let Some(batch) = feed.next().await? else { return Ok(()) };
         take(ctx, live, batch)?;

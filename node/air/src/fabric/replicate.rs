@@ -15,6 +15,7 @@ use autoradio_cluster::peer::Lane;
 use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::{EpochStart, LogError, Position};
 use autoradio_policy::{
+    fitness::is_alive,
     followers::{Followed, upstreams},
     lag::{self, Lag},
 };
@@ -26,7 +27,7 @@ use tonic::{Status, Streaming};
 
 use super::{
     epoch_tail::furthest,
-    fork::has_other_headers,
+    fork::{fill_shortfall, has_forked, has_other_headers},
     wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
@@ -146,15 +147,16 @@ pub(super) struct Feed {
 
 impl Feed {
     /// Subscribes at `node` to what follows this node's newest frame.
-    pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<Self, Status> {
+    pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
         let mut client =
             ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
         let after = live.newest().map(position_to_wire);
         let request = SubscribeRequest {
             mount: live.name().to_string(),
             after,
-            lead_us: live.lead_us(),
+            lead_us: live.listeners_lead_us(),
             created: live.created(),
+            is_tail,
         };
         let opened = tokio::time::timeout(OPEN_LIMIT, client.subscribe(request)).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
@@ -173,10 +175,13 @@ async fn copy_from(
     node: NodeId,
     lag: &mut Lag,
 ) -> Result<Option<NodeId>, Status> {
-    let mut feed = Feed::open(ctx, live, node).await?;
+    let mut feed = Feed::open(ctx, live, node, false).await?;
     let mut views = ctx.view.watch();
     let claim = |ctx: &Context| ctx.view.now().catalog.origins.get(live.name()).cloned();
     let mut followed = claim(ctx);
+    // After a partition a claim may arrive before its holder's report, and another upstream is chosen until then.
+    let is_reachable = |ctx: &Context, claim: &Claim| is_alive(&ctx.view.now(), claim.origin.node);
+    let was_reachable = followed.as_ref().is_some_and(|claim| is_reachable(ctx, claim));
     // Not begun anew by whatever else happens, or it would never end among many nodes.
     let mut ahead = Box::pin(ahead(ctx, live));
     let (mut looks, mut reported) = (tokio::time::interval(LOOK_EVERY), None);
@@ -206,7 +211,10 @@ async fn copy_from(
             }
             changed = views.changed() => {
                 changed.map_err(|_| Status::cancelled("the node stops"))?;
-                let Some(claim) = claim(ctx).filter(|claim| Some(claim.epoch) != followed.as_ref().map(|it| it.epoch)) else { continue };
+                let is_new = |claim: &Claim| Some(claim.epoch) != followed.as_ref().map(|it| it.epoch);
+                let Some(claim) = claim(ctx).filter(|it| is_new(it) || (!was_reachable && is_reachable(ctx, it))) else {
+                    continue;
+                };
                 if claim.origin.node == node {
                     followed = Some(claim);
                 } else if !followed.as_ref().is_some_and(|followed| will_be_contested(live, followed, &claim)) {
@@ -256,7 +264,15 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         ctx.on_air.discard(live);
         return Err(Status::aborted("the log has other headers"));
     }
-    let last_position = last.position;
+    let (last_position, has_forked) = (last.position, live.with_log(|log| has_forked(log, &start, first.position)));
+    if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
+        fill_shortfall(
+            ctx,
+            live,
+            &start,
+            lead_us - frames.iter().map(|frame| i64::from(frame.duration_us)).sum::<i64>(),
+        );
+    }
     match live.begin_epoch(start) {
         // Frames that are here already, from an epoch that is over.
         Err(LogError::StaleEpoch { .. }) => return Ok(()),
@@ -274,7 +290,7 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
     let appended = live.append_marked(frames, &marks, Some(&mut lost));
     if live.newest() == Some(last_position) {
-        live.set_lead_us(batch.lead_us.unwrap_or(0));
+        live.follow_lead(batch.lead_us.unwrap_or(0), has_forked);
         live.set_ends_with_fallback(batch.is_fallback);
     }
     if lost > 0 {

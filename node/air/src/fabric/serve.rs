@@ -1,10 +1,11 @@
 //! What other nodes ask of this node's logs.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::server::{BatchStream, FabricService};
 use autoradio_machine::MountName;
 use autoradio_media::{Frame, LogError, MountLog, Position};
+use autoradio_policy::takeover::URGENT_IDLE_MS;
 use autoradio_proto::peer::{
     FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
     SubscribeRequest, listeners_request::Action,
@@ -18,7 +19,11 @@ use super::fork;
 use super::wire::{
     mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, title_to_wire, to_wire,
 };
-use crate::{context::Context, hls, onair::LiveMount};
+use crate::{
+    context::Context,
+    hls,
+    onair::{LiveMount, SourceState},
+};
 
 /// Frames sent at once; a subscriber that resumes far back gets several of these.
 const BATCH_BYTES: usize = 64 * 1024;
@@ -62,6 +67,7 @@ impl FabricService for Fabric {
         self.ctx.tasks.spawn(async move {
             let resumed = async {
                 let after = match after.zip(request.lead_us) {
+                    Some((after, lead_us)) if request.is_tail => Some(fork::tail_after(&live, after, lead_us)),
                     Some((after, lead_us)) => Some(fork::resume_after(&live, after, lead_us).await),
                     None => after,
                 };
@@ -83,7 +89,11 @@ impl FabricService for Fabric {
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
         let Some(live) = self.live(&request.mount)? else { return Ok(HeadReply::default()) };
         let source = live.source();
-        if source.is_some_and(|source| source.epoch < request.epoch) {
+        let is_working =
+            |source: &SourceState| !source.is_dead_air && source.idle < Duration::from_millis(URGENT_IDLE_MS);
+        let will_contest =
+            |source: &SourceState| request.priority.is_some_and(|rival| rival < source.priority) && is_working(source);
+        if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {
             // What others are told of its end must stay its end.
             live.fence(request.epoch);
         }

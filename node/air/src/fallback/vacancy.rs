@@ -10,6 +10,8 @@ use crate::{context::Context, onair::LiveMount};
 
 /// Asking an unreachable holder, and waiting for its last frames, takes about this long. So it begins that much earlier.
 const ASK_TIME: Duration = Duration::from_millis(700);
+/// A source that has just gone on air is given this long for its first frames.
+const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
 /// The deficit at which a fallback is taken over from a node that may have died, besides the length of a frame.
 const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 
@@ -90,8 +92,8 @@ impl Vacancy {
         let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
         let deficit = current.and_then(|live| live.deficit());
         let cause = match (source, catalog.origins.get(name)) {
-            // It is making its claim.
-            (Some(source), _) if source.epoch == 0 => return None,
+            // It is making its claim, or has yet to repay the deficit that it found.
+            (Some(source), _) if source.epoch == 0 || source.held_for < NEW_SOURCE_TIME => return None,
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // In FLAC, silence takes no bytes.
             (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,

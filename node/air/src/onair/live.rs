@@ -64,6 +64,8 @@ pub struct SourceState {
     pub priority: i32,
     /// How long ago it last sent something.
     pub idle: Duration,
+    /// How long it has had this epoch.
+    pub held_for: Duration,
     /// Whether its sound has been silent for longer than the mount bears.
     pub is_dead_air: bool,
 }
@@ -86,6 +88,7 @@ struct Source {
     epoch: u64,
     /// By the mount's clock.
     last_byte: Duration,
+    epoch_began: Duration,
     is_dead_air: bool,
     seat: Seat,
 }
@@ -96,6 +99,7 @@ impl Source {
             epoch: self.epoch,
             priority: self.seat.priority,
             idle: now.saturating_sub(self.last_byte),
+            held_for: now.saturating_sub(self.epoch_began),
             is_dead_air: self.is_dead_air,
         }
     }
@@ -381,7 +385,8 @@ impl LiveMount {
         if source.is_some() {
             return None;
         }
-        *source = Some(Source { epoch: 0, last_byte: self.clock.now(), is_dead_air: false, seat: seat.clone() });
+        let now = self.clock.now();
+        *source = Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, seat: seat.clone() });
         Some(SourceHandle { live: self.clone() })
     }
 

@@ -12,7 +12,7 @@ use super::LiveMount;
 pub trait Elsewhere: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer;
-    /// Ends former epochs for one that was claimed, and fetches their frames that another node has and this one lacks. `gone` is a
+    /// Ends former epochs for a claim (its epoch and priority), and fetches their frames that another node has and this one lacks. `gone` is a
     /// node that may well be dead, and how long it is waited for.
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, epoch: u64, gone: Option<(NodeId, Duration)>);
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), gone: Option<(NodeId, Duration)>);
 }

@@ -66,7 +66,7 @@ impl Writer {
         origin: Origin,
         held: Held,
     ) -> Self {
-        claims.elsewhere().fetch_tail(live, held.epoch, held.gone).await;
+        claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.gone).await;
         live.fence(held.epoch);
         live.set_needs_merge(false);
         handle.set_epoch(held.epoch);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::Mount;
-use autoradio_media::playout::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
 use super::{LiveMount, UNPOISONED};
 use crate::onair::Burst;
@@ -16,6 +16,7 @@ const BITS_PER_S_MIN: u64 = 24_000;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Playout {
     clock: PlayoutClock,
+    fork_offset: ForkOffset,
     /// Whether the newest frames are a fallback's.
     is_fallback: bool,
     /// Whether the mount has a fallback, which will repay a deficit.
@@ -64,6 +65,27 @@ impl LiveMount {
 
     pub(crate) fn set_lead_us(&self, lead_us: i64) {
         self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
+    }
+
+    /// The lead of this node's listeners. It differs from the clock's after a fork.
+    pub(crate) fn listeners_lead_us(&self) -> Option<i64> {
+        let now = self.playout_time();
+        self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
+    }
+
+    /// [`ForkOffset::shortfall`] now.
+    pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
+        let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
+        self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
+    }
+
+    /// Takes the lead of a batch that was appended. `has_forked`: the batch did not follow the end of the log.
+    pub(crate) fn follow_lead(&self, lead_us: i64, has_forked: bool) {
+        let now = self.playout_time();
+        self.with_playout(|Playout { clock, fork_offset, .. }| match has_forked {
+            true => fork_offset.adopt(clock, now, lead_us),
+            false => clock.follow(now, lead_us),
+        });
     }
 
     /// Whether the newest frames are a fallback's.

@@ -23,7 +23,7 @@ impl SourceHandle {
     /// The claim was made. What it waited for the answer counts as no silence of the source.
     pub fn set_epoch(&self, epoch: u64) {
         let now = self.live.clock.now();
-        self.change(|s| (s.epoch, s.last_byte) = (epoch, now));
+        self.change(|s| (s.epoch, s.last_byte, s.epoch_began) = (epoch, now, now));
     }
 
     /// Bytes came.
