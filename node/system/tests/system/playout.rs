@@ -124,7 +124,7 @@ fn fallback_loses_and_repeats_no_frame_when_its_node_stops_or_dies() {
     let _drained = cluster.radioctl_well(1, &["drain", "host3"]);
     let live = mount(&cluster, "/live", &["--fallback", "/loop"]);
     wait_heard(&cluster, &live.mount, Some("/loop"));
-    let _slower = cluster.radioctl_well(1, &["edit-mount", "/live", "--fallback-after", "10m"]);
+    let _slower = cluster.radioctl_well(1, &["edit-mount", "/live", "--fallback-after", "60s"]);
     let listener = NumberedListener::start(Host::Node(3), "/_stream/live");
     let before = wait_run(&listener, LOOP, 2).length.as_secs();
     for round in 1..=2 {
