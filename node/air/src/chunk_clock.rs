@@ -77,6 +77,10 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
             due.remove(name);
             continue;
         }
+        if live.awaits_backlog() {
+            live.skip_backlog(catalog.mounts.get(name).map(AsRef::as_ref));
+            continue;
+        }
         // A constant rhythm: a turn that came late does not shift the next.
         let next = due.entry(name.clone()).or_insert(Due { at: now, newest: None, is_starved: false });
         if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {

@@ -3,10 +3,15 @@
 //! A node reports its claims whether or not a majority has stored them. Of the claims on a mount, the one with the highest
 //! epoch is in force. So nodes that reach each other agree, with or without a majority.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use autoradio_machine::{Catalog, Claim, MountName, NodeId, Origin, Revision, SharedMap, Transcoding};
 use serde::{Deserialize, Serialize};
+
+use crate::Load;
 
 /// The claims of a node that is unreachable for this long expire. It equals the time to live of the node's lease.
 pub const EXPIRY_MS: u64 = 10_000;
@@ -14,7 +19,7 @@ pub const EXPIRY_MS: u64 = 10_000;
 /// One node's reports, by mount.
 pub type ClaimReports = BTreeMap<MountName, ClaimReport>;
 
-/// A node's report on its own claims on one mount. Versions meet here: a missing field has its default.
+/// A node's report on the claims on one mount. Versions meet here: a missing field has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClaimReport {
@@ -28,6 +33,9 @@ pub struct ClaimReport {
     /// Set while the node transcodes this mount without a stored lease: the store's revision when it began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transcoding: Option<Revision>,
+    /// Another node's claim, passed on because some node cannot reach its holder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relayed: Option<Arc<Origin>>,
 }
 
 impl ClaimReport {
@@ -50,6 +58,8 @@ impl ClaimReport {
 pub struct Reported {
     /// Each node's last reports, including this node's.
     pub reports: BTreeMap<NodeId, Arc<ClaimReports>>,
+    /// The other nodes whose reports are overdue.
+    pub unreachable: Vec<NodeId>,
     /// The nodes that have been unreachable for [`EXPIRY_MS`].
     pub expired: Vec<NodeId>,
     /// Whether this node has had no majority for [`EXPIRY_MS`], so that no leader has deleted the expired nodes' keys.
@@ -84,7 +94,16 @@ impl Reported {
         }
         for (node, mount, report) in self.current(stored) {
             let is_newer = |claim: &Claim| origins.get(mount).is_none_or(|present| present.epoch < claim.epoch);
-            if let Some(claim) = report.claim().filter(|claim| claim.origin.node == node && is_newer(claim)) {
+            let own = report.claim().filter(|claim| claim.origin.node == node);
+            // A holder's own word counts while it can be reached.
+            let is_needed =
+                |origin: &Arc<Origin>| self.unreachable.contains(&origin.node) && !self.unreachable.contains(&node);
+            let relayed = report
+                .relayed
+                .clone()
+                .filter(is_needed)
+                .and_then(|origin| Some(Claim { epoch: origin.epoch?, origin }));
+            if let Some(claim) = own.into_iter().chain(relayed).max_by_key(|claim| claim.epoch).filter(is_newer) {
                 origins.insert(mount.clone(), claim);
             }
         }
@@ -106,6 +125,19 @@ impl Reported {
         }
         transcoders
     }
+}
+
+/// The claims that a node passes on, given the loads of the other nodes that it reaches: those whose holder has a broken link to
+/// one of them. Without this, both ends of that link would play their own programme.
+#[must_use]
+pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, Arc<Origin>> {
+    let links = reachable.iter().flat_map(|(node, load)| load.unreached.keys().map(|other| [*node, *other]));
+    let ends: BTreeSet<NodeId> = links.filter(|[_, other]| reachable.contains_key(other)).flatten().collect();
+    let reports = ends.iter().filter_map(|node| reachable.get(node)).flat_map(|load| load.claims.iter());
+    let mut held: Vec<_> = reports.filter_map(|(mount, report)| Some((mount.clone(), report.held.clone()?))).collect();
+    // Of several on one mount, the last one stays in the map.
+    held.sort_by_key(|(_, origin)| origin.epoch);
+    held.into_iter().collect()
 }
 
 /// Whether a holder that finds a claim with a higher epoch should try to claim the mount again.
@@ -179,6 +211,27 @@ mod tests {
         let alone = Reported { is_store_stale: true, ..unreachable };
         assert_eq!(holder(&alone), None);
         assert!(alone.apply(&stored()).transcoders.is_empty());
+    }
+
+    #[test]
+    fn claim_crosses_a_broken_link_by_way_of_a_third_node() {
+        let load = |node, unreached: &[NodeId]| {
+            let unreached = unreached.iter().map(|other| (*other, crate::reach::Unreached::default())).collect();
+            (
+                node,
+                Arc::new(Load {
+                    claims: Arc::new([(name("/a"), holds(node, 10 + node).1)].into()),
+                    unreached,
+                    ..Load::default()
+                }),
+            )
+        };
+        assert!(to_relay(&[load(2, &[9]), load(4, &[])].into()).is_empty(), "node 9 is unreachable for all");
+        let relayed = to_relay(&[load(2, &[4]), load(4, &[])].into()).remove(&name("/a"));
+        let by_third = reported(&[(3, ClaimReport { created: 3, relayed, ..ClaimReport::default() })]);
+        assert_eq!(holder(&by_third), Some(1), "node 4 can be asked itself");
+        assert_eq!(holder(&Reported { unreachable: vec![4], ..by_third.clone() }), Some(4));
+        assert_eq!(holder(&Reported { unreachable: vec![3, 4], ..by_third }), Some(1));
     }
 
     #[test]

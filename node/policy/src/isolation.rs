@@ -10,6 +10,7 @@ use autoradio_machine::{Catalog, MountName, NodeId};
 use crate::{
     ClusterView,
     fitness::{fitness, is_alive},
+    sender_messages::may_be_cut_off,
 };
 
 /// A node is isolated after this long without a leader. An election takes less than a second.
@@ -50,6 +51,14 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
         !is_alive(view, claim.origin.node) && report.is_none_or(|report| report.released < claim.epoch)
     });
     may_play_elsewhere || local.silent_for.is_some_and(|silent| silent < hold)
+}
+
+/// Whether this node has a starved mount, and a load balancer should remove it. One of two nodes stays while it plays any other
+/// mount: the other node has no majority either, and is most likely dead.
+#[must_use]
+pub fn fails_health_check(view: &ClusterView) -> bool {
+    let Some(own) = view.loads.get(&view.me).map(|own| &own.load) else { return false };
+    !own.starved.is_empty() && (may_be_cut_off(view) || !own.mounts.values().any(|log| log.live))
 }
 
 /// The other reachable nodes that receive a mount's audio, eligible ones first.
@@ -94,6 +103,18 @@ mod tests {
 
     fn starved(it: &Example, local: Local) -> bool {
         is_starved(&it.view, &it.view.catalog, &name("/a"), local)
+    }
+
+    #[test]
+    fn survivor_of_two_nodes_is_healthy_while_it_plays_any_mount() {
+        let fails = |nodes, plays_another| {
+            let mut it = Example::nodes(nodes);
+            it.on_air("/b", 1, 7, 9, &[1]);
+            it.log("/b", 1, 7, 9).live = plays_another;
+            (it.load(1).starved, it.view.quorum) = (vec![name("/a")], false);
+            fails_health_check(&it.view)
+        };
+        assert_eq!([fails(2, true), fails(2, false), fails(3, true)], [false, true, true]);
     }
 
     #[test]

@@ -1,8 +1,10 @@
 //! Whether a new source may take a mount that another claim holds.
 
-use autoradio_machine::{Claim, FALLBACK_PRIORITY, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY};
+use autoradio_machine::{
+    Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
+};
 
-use crate::{ClusterView, fitness::is_alive};
+use crate::{ClusterView, fallback::is_heard, fitness::is_alive};
 
 /// A holder that says nothing for so long is overtaken: a hiccup of a machine must not cost a living source its mount.
 pub const HOLDER_SILENT_MS: u64 = 3_000;
@@ -109,14 +111,24 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
+/// Whether only the link to a claim's holder is broken: it has been unreachable for longer than reports lag, and other nodes still
+/// receive its frames.
+#[must_use]
+pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
+    let is_long_gone = view.loads.get(&claim.origin.node).is_none_or(|heard| heard.age_ms >= 2 * HOLDER_SILENT_MS);
+    is_long_gone && is_heard(view, mount, claim.epoch)
+}
+
 /// Whether a source that gave way to another may have the mount back.
 #[must_use]
-pub fn may_return(view: &ClusterView, claim: Option<&Claim>, source: &Origin) -> bool {
+pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, source: &Origin) -> bool {
     claim.is_none_or(|claim| {
         let present = &claim.origin;
         // Who asked for the place did not take it: the claim is still this source's own.
         let is_own = (present.node, &present.source, &present.dj) == (source.node, &source.source, &source.dj);
-        present.priority < source.priority || is_own || !is_alive(view, present.node)
+        present.priority < source.priority
+            || is_own
+            || !(is_alive(view, present.node) || is_heard(view, mount, claim.epoch))
     })
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> 
     let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_fallback());
     let claim = claim.ok_or_else(|| Status::failed_precondition(format!("{name} has no source")))?;
     let kicked = mounts::change(raft, asker, name, |mount| {
-        mount.kicked_epoch = mount.kicked_epoch.max(claim.epoch);
+        mount.kicked_epoch = claim.epoch;
         Ok(())
     });
     kicked.await?;

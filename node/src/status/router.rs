@@ -147,12 +147,12 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
     if !pages.metrics.life.ready() {
         return Some("the node is starting".to_owned());
     }
-    if let Some(own) = view.loads.get(&view.me).filter(|own| !own.load.starved.is_empty()) {
+    if let Some(own) = view.loads.get(&view.me).filter(|_| isolation::fails_health_check(view)) {
         return Some(format!("this node gets no new listeners: {}", isolation::reason(&own.load.starved)));
     }
     // A node without a majority is healthy while it has audio (invariant 5). So is a full one.
     match fitness::fitness(view, view.me) {
-        Ok(()) | Err(fitness::Unfit::ClientsFull | fitness::Unfit::BandwidthFull) => None,
+        Ok(()) | Err(fitness::Unfit::ClientsFull | fitness::Unfit::BandwidthFull | fitness::Unfit::Starved) => None,
         Err(why) => Some(format!("this node gets no new listeners: {why}")),
     }
 }

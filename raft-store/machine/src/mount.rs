@@ -106,7 +106,7 @@ pub struct Mount {
     /// Who may send besides `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
-    /// Sources of this epoch, and of those before it, are cut off.
+    /// The source that holds this epoch is cut off.
     #[serde(default)]
     pub kicked_epoch: u64,
     /// The revision at which the mount's own password became another: who was let in before is cut off.

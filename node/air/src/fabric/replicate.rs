@@ -285,6 +285,11 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     }
     live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
     live.prepare(header, batch.title).map_err(unusable)?;
+    let settings = ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
+    // `radioctl send` promises that nothing is lost.
+    if batch.progress.is_empty() || batch.is_fallback {
+        live.expect_backlog(settings.as_deref(), Duration::from_micros(first.duration_us.into()));
+    }
     live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
     let mut lost = 0;
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
@@ -293,6 +298,7 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         live.follow_lead(batch.lead_us.unwrap_or(0), has_forked);
         live.set_ends_with_fallback(batch.is_fallback);
     }
+    live.skip_backlog(settings.as_deref());
     if lost > 0 {
         tracing::warn!(mount = %live.name(), lost, "frames that no node keeps any more were passed over");
         ctx.metrics.frames_lost_total.inc_by(lost);

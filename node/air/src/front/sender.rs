@@ -44,7 +44,7 @@ pub(super) async fn run(
     let (epoch, is_on_air, from) = (pump.epoch(), pump.is_on_air(), client.address);
     drop((pump, counted));
     tracing::info!(%mount, %from, epoch, "off air: {ended}");
-    let is_kicked = is_on_air && ctx.raft.catalog().mounts.get(&mount).is_some_and(|it| it.kicked_epoch >= epoch);
+    let is_kicked = is_on_air && ctx.raft.catalog().mounts.get(&mount).is_some_and(|it| it.kicked_epoch == epoch);
     let refused = match &ended {
         Ended::Done => String::new(),
         Ended::Unplayable(why) => {

@@ -281,7 +281,8 @@ async fn start(
 ) -> Result<Start, Refuse> {
     let ctx = front.context();
     if let Some(present) = ctx.raft.catalog().origins.get(live.name()) {
-        if present.origin.priority > origin.priority && !may_return(&ctx.view.now(), Some(present), origin) {
+        if present.origin.priority > origin.priority && !may_return(&ctx.view.now(), live.name(), Some(present), origin)
+        {
             return Ok(Start::Covered);
         }
         if present.origin.priority < origin.priority && !is_same_sender(&present.origin, origin) {

@@ -130,6 +130,24 @@ impl Chunks {
         self.upto = log.newest();
     }
 
+    /// Leaves out the frames that are in no chunk yet, except for the last `keep_us`. It does not skip a change of the stream.
+    pub(super) fn skip_to_last(&mut self, log: &MountLog, keep_us: u64) {
+        let Some((upto, point)) = self.upto.zip(log.join_point(keep_us)).filter(|(upto, point)| *upto < point.first)
+        else {
+            return;
+        };
+        let mut skipped = log.frames().filter(|frame| upto < frame.position && frame.position <= point.first);
+        let is_same_stream = |frame: &Frame| {
+            let types = log.epoch_start(frame.position.epoch).zip(self.content_type.as_deref());
+            frame.kind != FrameKind::Header
+                && log.change(frame).is_none()
+                && types.is_some_and(|(start, sent)| Container::same_stream(&start.content_type, sent))
+        };
+        if self.chain.header == point.header.map(|header| header.position) && skipped.all(is_same_stream) {
+            (self.upto, self.title) = (Some(point.first.before()), log.title().or(self.title.take()));
+        }
+    }
+
     /// Frames as one piece; titles are taken note of and are no audio.
     fn join(&mut self, frames: &[Frame]) -> Bytes {
         let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());

@@ -7,8 +7,8 @@ use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origi
 use autoradio_policy::{
     response_heads::Refuse,
     takeover::{
-        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute, may_be_back,
-        outlives_restart, stalled_ms,
+        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute,
+        is_only_link_broken, may_be_back, outlives_restart, stalled_ms,
     },
     transcode::by_lease,
 };
@@ -107,6 +107,9 @@ pub(crate) async fn claim(
 ) -> Result<Held, Refuse> {
     let (raft, mount) = (&claims.context().raft, live.name());
     for _ in 0..TRIES {
+        if raft.has_majority() {
+            raft.claims().trust_store();
+        }
         // The stored claim may be one that was released or has expired.
         let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
         let present = raft.catalog().origins.get(mount).cloned();
@@ -234,6 +237,10 @@ async fn decision(
                 answer => answer,
             }
         };
+        let is_unanswered = matches!(answer, HolderAnswer::NoAnswer { .. });
+        if is_unanswered && urgency == Urgency::Usual && is_only_link_broken(&ctx.view.now(), live.name(), present) {
+            return Decision::Busy;
+        }
         if is_quiet(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
         }

@@ -236,6 +236,7 @@ impl Pump {
     /// How long the source is left unread, because it is ahead of time.
     fn pause(&mut self) -> Duration {
         let ahead = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
+        let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
         let pause = if self.regulator.is_full() { ahead.max(QUEUE_EVERY / 2) } else { ahead };
         if !pause.is_zero() {
             self.regulator.note_throttled();
@@ -284,7 +285,7 @@ impl Pump {
             Some(mount) if self.writer.is_some() || self.live.is_in(catalog) => mount,
             _ => return Some(Ended::Deleted),
         };
-        if self.writer.as_ref().is_some_and(|writer| mount.kicked_epoch >= writer.epoch()) {
+        if self.writer.as_ref().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
             return Some(Ended::Stopped);
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
@@ -345,6 +346,7 @@ impl Pump {
         let Some((overlap, _)) = self.overlap.take_if(|(overlap, _)| overlap.is_over()) else { return };
         let left_out_ms = overlap.dropped_us() / 1_000;
         if left_out_ms > 0 {
+            self.regulator.expect_backlog();
             tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "it goes on where it ended");
         }
     }

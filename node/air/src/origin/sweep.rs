@@ -113,9 +113,9 @@ pub(crate) async fn sweep(ctx: Context) {
             seen.get(mount).is_some_and(|(it, times)| *it == Finding::Released && *times >= RELEASED_SWEEPS)
         };
         if seen.keys().any(is_old) {
-            ctx.raft
-                .claims()
-                .retain(|mount, report| report.held.is_some() || report.transcoding.is_some() || !is_old(mount));
+            ctx.raft.claims().retain(|mount, report| {
+                report.held.is_some() || report.transcoding.is_some() || report.relayed.is_some() || !is_old(mount)
+            });
         }
     }
 }

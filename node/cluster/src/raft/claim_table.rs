@@ -1,9 +1,12 @@
 //! Publishes the catalog with the claims that are in force: the stored ones, this node's, and those that others report.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, MountName, NodeId, SharedMap};
-use autoradio_policy::claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported};
+use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
+use autoradio_policy::{
+    claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported, to_relay},
+    fitness::HEARD_LIMIT_MS,
+};
 use autoradio_watched::Watched;
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
@@ -78,13 +81,25 @@ impl ClaimTable {
 
     /// Edits this node's report on a mount. The catalog shows the result when this returns.
     pub fn edit(&self, mount: &MountName, edit: impl FnOnce(&mut ClaimReport)) {
+        self.change_own(|own, stored| edit(report_on(own, stored, mount)));
+    }
+
+    /// Replaces the other nodes' claims that this node passes on.
+    fn set_relayed(&self, relayed: &BTreeMap<MountName, Arc<Origin>>) {
         self.change_own(|own, stored| {
-            let created = stored.created(mount);
-            let report = own.entry(mount.clone()).or_default();
-            if report.created != created {
-                *report = ClaimReport { created, released: report.highest(), ..ClaimReport::default() };
+            own.values_mut().for_each(|report| report.relayed = None);
+            for (mount, origin) in relayed {
+                report_on(own, stored, mount).relayed = Some(origin.clone());
             }
-            edit(report);
+        });
+    }
+
+    /// Shows the stored claims of unreachable nodes again at once, because there is a leader that deletes them if they are dead.
+    pub fn trust_store(&self) {
+        self.with_inputs(|inputs| {
+            if std::mem::take(&mut inputs.reported.is_store_stale) {
+                self.publish(inputs.reported.apply(&inputs.stored));
+            }
         });
     }
 
@@ -151,6 +166,15 @@ impl ClaimTable {
     }
 }
 
+/// The report on a mount. One on a deleted mount of that name starts again.
+fn report_on<'a>(own: &'a mut ClaimReports, stored: &Catalog, mount: &MountName) -> &'a mut ClaimReport {
+    let (created, report) = (stored.created(mount), own.entry(mount.clone()).or_default());
+    if report.created != created {
+        *report = ClaimReport { created, released: report.highest(), ..ClaimReport::default() };
+    }
+    report
+}
+
 /// Makes `new` share its root with `old` if they are equal, because readers compare by `ptr_eq`.
 fn share_if_equal<V: Clone + Eq>(old: &SharedMap<MountName, V>, new: &mut SharedMap<MountName, V>) -> bool {
     let is_equal = old.ptr_eq(new) || old == new;
@@ -165,6 +189,7 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
     Box::pin(async move {
         let (table, mut news, expiry) = (raft.claims(), loads.watch(), Duration::from_millis(EXPIRY_MS));
         let (mut polled, mut awake_since, mut majority_seen) = (Instant::now(), Instant::now(), Instant::now());
+        let mut relayed = BTreeMap::new();
         loop {
             if std::mem::replace(&mut polled, Instant::now()).elapsed() >= PAUSE_MIN {
                 (awake_since, majority_seen) = (polled, polled);
@@ -176,7 +201,16 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
             let age =
                 |node: &NodeId| heard.get(node).map_or(Duration::MAX, |heard| Duration::from_millis(heard.age_ms));
             let others = || members.keys().copied().filter(|node| *node != raft.node_id());
+            let (reachable, unreachable): (Vec<_>, _) =
+                others().partition(|node| age(node) < Duration::from_millis(HEARD_LIMIT_MS));
+            let now_relayed =
+                to_relay(&reachable.iter().filter_map(|node| Some((*node, heard.get(node)?.load.clone()))).collect());
+            if now_relayed != relayed {
+                table.set_relayed(&now_relayed);
+                relayed = now_relayed;
+            }
             table.set_reported(Reported {
+                unreachable,
                 reports: others().filter_map(|node| Some((node, heard.get(&node)?.load.claims.clone()))).collect(),
                 expired: others().filter(|node| age(node).min(awake) >= expiry).collect(),
                 is_store_stale: majority_seen.elapsed() >= expiry,

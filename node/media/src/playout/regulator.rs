@@ -7,7 +7,9 @@ use crate::{Cut, Numbered, Piece};
 
 /// A source is not read while this much of it is queued, in microseconds: two long HLS segments.
 const QUEUE_US_MAX: i64 = 20_000_000;
-/// The same for video, and for frames without a duration.
+/// A source that is ahead of time is read until this much is queued, in microseconds. That outlasts its longest pause.
+const READ_AHEAD_US: i64 = 5_000_000;
+/// The queue limit for video, and for frames without a duration.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// A segmented source keeps this much in reserve, so that a late segment is not a stall, in microseconds.
 const SEGMENT_RESERVE_US: i64 = 12_000_000;
@@ -46,7 +48,7 @@ pub enum Step {
     Play(Vec<Numbered>),
     /// Frames were dropped or inserted. Start a new splice, and append these headers and titles.
     Splice(Vec<Numbered>),
-    /// Append this much of another programme, if the mount has one.
+    /// Append this much of another programme, if the mount has one, and then call [`Regulator::require_join_point`].
     Fill(Duration),
 }
 
@@ -69,6 +71,8 @@ struct Arrivals {
     /// The source has sent no faster than real time since then.
     steady_since: Duration,
     steady_audio_us: i64,
+    /// The start of the delivery since the last pause, and its audio.
+    delivery: (Duration, i64),
 }
 
 /// The regulator of one source. It starts off air.
@@ -86,6 +90,12 @@ pub struct Regulator {
     needs_splice: bool,
     /// Whether the source resends what the log lacks, so that a deficit is no gap.
     resends: bool,
+    /// Whether the source was left unread since its last frame.
+    was_throttled: bool,
+    /// Whether the source is joining again after a stall that nothing has covered.
+    has_run_dry: bool,
+    /// The lead that the previous programme left, in microseconds. The queue that builds up behind it is delay, not a reserve.
+    inherited_us: i64,
     start_period_end: Duration,
     trend: LeadTrend,
     /// A steady deficit that is filled at the next join point.
@@ -109,6 +119,9 @@ impl Regulator {
             is_covered: false,
             needs_splice: false,
             resends: false,
+            was_throttled: false,
+            has_run_dry: false,
+            inherited_us: 0,
             start_period_end: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
@@ -140,27 +153,35 @@ impl Regulator {
         }
         self.queue.push(piece);
         if self.is_covered && matches!(self.state, State::OffAir | State::Joining) {
-            self.queue.keep_newest(if self.is_timed { micros(buffer.most) + self.kept_us() } else { 0 });
+            self.needs_splice |=
+                self.queue.keep_newest(if self.is_timed { micros(buffer.most) + self.kept_us() } else { 0 });
             while self.queue.bytes() >= QUEUE_BYTES_MAX {
                 self.queue.discard();
+                self.needs_splice = true;
             }
         }
     }
 
     fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
         let frame = duration(audio_us);
-        let new = Arrivals { first: now, last: now, frame, steady_since: now, steady_audio_us: 0 };
+        let new =
+            Arrivals { first: now, last: now, frame, steady_since: now, steady_audio_us: 0, delivery: (now, audio_us) };
         let Some(before) = self.arrivals.replace(new) else { return };
         let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));
         let steady_audio_us = before.steady_audio_us + audio_us;
         let allowed_us = micros(now.saturating_sub(before.steady_since) * 5 / 4 + SETTLE + frame);
+        let delivery = if pause < PAUSE { (before.delivery.0, before.delivery.1 + audio_us) } else { new.delivery };
         self.arrivals = Some(match pause < PAUSE && steady_audio_us <= allowed_us {
-            true => Arrivals { last: now, frame, steady_audio_us, ..before },
-            false => Arrivals { first: before.first, ..new },
+            true => Arrivals { last: now, frame, steady_audio_us, delivery, ..before },
+            false => Arrivals { first: before.first, delivery, ..new },
         });
+        // A source that sends in large chunks has not stalled between two of them, nor has one that was not read.
+        let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
+        let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
+        let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.most + PAUSE;
         // The players have run dry. Sending them all of the backlog would delay them for good.
-        if pause > buffer.most + PAUSE && self.state == State::Playing && self.kind != SourceKind::LiveSender {
-            (self.state, self.is_covered) = (State::Joining, self.kind != SourceKind::File);
+        if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
+            (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
         }
     }
 
@@ -178,7 +199,15 @@ impl Regulator {
 
     /// Notes that the source is read more slowly than it could send. It is a recording, so its queue is not drift.
     pub fn note_throttled(&mut self) {
-        (self.window, self.reserve_us) = (None, None);
+        (self.window, self.reserve_us, self.was_throttled) = (None, None, true);
+    }
+
+    /// Whether the source should be read even if it is ahead of time, because the clock paces it and its queue is short. Pausing
+    /// it then would drain listeners' buffers between two reads.
+    #[must_use]
+    pub fn wants_more(&self, now: Duration) -> bool {
+        let is_paced = self.state == State::Playing && self.is_timed && now >= self.start_period_end;
+        is_paced && self.queue.audio_us() < READ_AHEAD_US
     }
 
     /// Another programme plays instead of this source. Only its recent frames are kept from now on.
@@ -209,7 +238,7 @@ impl Regulator {
         self.resends = true;
     }
 
-    /// The source starts in the middle of its stream, after another programme.
+    /// The log does not end with this source's last piece: it starts after another programme, or a gap was filled.
     pub fn require_join_point(&mut self) {
         self.needs_splice = true;
     }
@@ -236,6 +265,10 @@ impl Regulator {
         match self.state {
             State::OffAir => None,
             State::Joining => self.join(now, clock, buffer),
+            State::Splicing if !self.needs_splice => {
+                self.state = State::Playing;
+                self.step(now, clock, buffer)
+            }
             State::Splicing => self.queue.seek_join_point().then(|| {
                 (self.state, self.needs_splice) = (State::Playing, false);
                 Step::Splice(self.queue.preamble())
@@ -246,7 +279,7 @@ impl Regulator {
 
     /// The steps that play the whole queue, because the source has ended. The clock makes the next programme wait for it.
     pub fn flush(&mut self) -> Vec<Step> {
-        let is_spliced = self.needs_splice || self.state == State::Splicing;
+        let is_spliced = self.needs_splice;
         if self.state == State::OffAir || (is_spliced && !self.queue.seek_join_point()) {
             return Vec::new();
         }
@@ -264,14 +297,14 @@ impl Regulator {
         }
         let mut gap_us = 0;
         match clock.deficit(now) {
-            None => self.start_period_end = now + START_PERIOD,
+            None => {}
             // A sender's backlog is on its way. Headers alone may be all that arrives for a long time.
             Some(_) if resends || !self.is_timed || self.queue.audio_us() == 0 => {}
             Some(deficit) => {
                 gap_us = micros(deficit) - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
                 // With a larger deficit, players are about to run dry; unless they have, and the backlog is to be dropped.
-                let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || (self.is_covered && !self.needs_splice);
+                let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || self.has_run_dry;
                 if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
                     return None;
                 }
@@ -280,9 +313,11 @@ impl Regulator {
                 }
             }
         }
-        self.reserve_us = self.is_covered.then(|| self.kept_us());
         let is_filled = gap_us > TOLERANCE_US;
-        self.state = if self.needs_splice || is_filled || self.is_covered { State::Splicing } else { State::Playing };
+        // Audio that arrives for a time that is covered already is no reserve.
+        self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us());
+        (self.state, self.has_run_dry) = (State::Splicing, false);
+        self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
         (self.is_covered, self.trend, self.window, self.shortfall) = (false, LeadTrend::default(), None, None);
         if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
     }
@@ -305,7 +340,8 @@ impl Regulator {
         let (shortest_us, level_us) =
             (*shortest_us, if self.kind == SourceKind::Segmented { *shortest_us } else { *longest_us });
         self.window = None;
-        let reserve_us = self.reserve_us.map_or(level_us, |reserve| reserve.min(level_us)).max(self.kept_us());
+        let reserve_us =
+            self.reserve_us.map_or(level_us - self.inherited_us, |reserve| reserve.min(level_us)).max(self.kept_us());
         self.reserve_us = Some(reserve_us);
         let gain_us = shortest_us - reserve_us;
         let may_drop = self.kind != SourceKind::File && !self.is_full();
@@ -315,6 +351,9 @@ impl Regulator {
 
     /// The pieces that are due.
     fn play(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
+        if clock.lead_us(now).is_none() {
+            self.start_period_end = now + START_PERIOD;
+        }
         let sets_clock = !self.is_timed || now < self.start_period_end;
         let (lead_us, mut played_us, mut pieces) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|piece| i64::from(piece.piece.duration_us()))

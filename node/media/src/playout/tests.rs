@@ -215,6 +215,51 @@ fn latency_does_not_shift_the_clock_at_each_takeover() {
 }
 
 #[test]
+fn long_first_frame_after_late_headers_starts_the_clock() {
+    let (mut regulator, mut clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
+    regulator.go_on_air();
+    for (now_s, kind, duration_us) in [(0, FrameKind::Header, 0), (5, FrameKind::Join, 2_000_000)] {
+        let (now, piece) = (Duration::from_secs(now_s), Piece::Cut(Cut { kind, duration_us, data: Bytes::new() }));
+        let numbered = Numbered { next: 0, piece };
+        regulator.push(now, numbered.clone(), BUFFER);
+        assert_eq!(regulator.step(now, &mut clock, BUFFER), Some(Step::Play(vec![numbered])));
+    }
+}
+
+#[test]
+fn source_that_sends_in_large_chunks_loses_nothing() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    (station.regulator, station.clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
+    station.regulator.go_on_air();
+    for _ in 0..30 {
+        station.stall(10);
+    }
+    assert_eq!((station.played.len(), station.unplayed_s(), station.filled), (1, 0, Duration::ZERO));
+}
+
+#[test]
+fn encoder_after_an_uploaded_file_becomes_live() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.clock.set_lead(station.now, 12_000_000);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.go_on_air();
+    station.live(40);
+    assert_eq!(station.unplayed_s(), 0);
+}
+
+#[test]
+fn headers_that_were_dropped_with_a_backlog_are_spliced_in() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.now += Duration::from_secs(12);
+    let piece =
+        |kind, duration_us| Numbered { next: 0, piece: Piece::Cut(Cut { kind, duration_us, data: Bytes::new() }) };
+    station.regulator.push(station.now, piece(FrameKind::Header, 0), BUFFER);
+    (0..12).for_each(|_| station.regulator.push(station.now, piece(FrameKind::Join, 1_000_000), BUFFER));
+    let step = station.regulator.step(station.now + Duration::from_secs(1), &mut station.clock, BUFFER);
+    assert_eq!(step, Some(Step::Splice(vec![piece(FrameKind::Header, 0)])));
+}
+
+#[test]
 fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
     for period_us in [499_900, 500_100] {
         let mut station = Station::new(SourceKind::Live, 500);

@@ -132,10 +132,12 @@ fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {
     cluster.testbed.enter(Host::Client);
     let [a, b, ogg] = ["/a", "/b", "/ogg"].map(|path| mount(&cluster, path, &["--fallback", "silence"]));
     let sources = [NumberedSource::start(Host::Node(1), &a, b'A'), NumberedSource::start(Host::Node(2), &b, b'A')];
+    let unfilled = NumberedSource::start(Host::Node(1), &mount(&cluster, "/no-fallback", &["--hold", "2m"]), b'A');
     let _tone = Tone::start(&cluster.testbed, Encoding::Opus, &ogg, Host::Node(1), 400);
     ["/a", "/b", "/ogg"].iter().for_each(|path| wait_heard(&cluster, path, None));
     let near = [NumberedListener::start(Host::Node(1), "/a"), NumberedListener::start(Host::Node(2), "/b")];
     let far = [NumberedListener::start(Host::Node(3), "/a"), NumberedListener::start(Host::Node(1), "/b")];
+    let dry = NumberedListener::start(Host::Node(3), "/no-fallback");
     let mut far_ogg = Recording::start(&cluster.testbed, "far.opus", Host::Node(3), "/ogg");
     let buffers_s = far.each_ref().map(|listener| {
         let length = wait_run(listener, b'A', 0).length;
@@ -152,6 +154,9 @@ fn after_a_partition_the_live_source_wins_and_nobody_hears_a_backlog() {
     for ((listener, source), buffer_s) in far.iter().zip(&sources).zip(buffers_s) {
         wait_recovered(listener, source, b'A', buffer_s);
     }
+    let is_live = || dry.runs().pop().filter(|run| unfilled.age_of(run.last) < Duration::from_secs(2));
+    wait_until("the listener without a fallback hears the source", LIMIT, is_live);
+    assert!(dry.runs().len() > 1, "a player that ran dry skips the backlog: {:?}", dry.runs());
     for seen_by in 1..=3 {
         [("/a", 1), ("/b", 2), ("/ogg", 1)]
             .iter()

@@ -5,11 +5,15 @@ use std::time::Duration;
 use autoradio_machine::Mount;
 use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
-use super::{LiveMount, UNPOISONED};
+use super::{LiveMount, UNPOISONED, Way};
 use crate::onair::Burst;
 
 /// A new listener gets at least this much, whatever the deficit, in microseconds.
 const BURST_US_MIN: i64 = 1_000_000;
+/// A deficit that exceeds the buffer by this much means that players have run dry, and a smaller one that a backlog has arrived.
+const DRY_MARGIN: Duration = Duration::from_millis(1_500);
+/// Listeners are sent what there is of a backlog after this time.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
 /// A lower bit rate is silence, which does not lengthen the burst.
 const BITS_PER_S_MIN: u64 = 24_000;
 
@@ -23,6 +27,8 @@ pub(super) struct Playout {
     has_fallback: bool,
     /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
     needs_merge: bool,
+    /// Since when a backlog is arriving for listeners that have run dry.
+    backlog_since: Option<Duration>,
 }
 
 fn burst_of(settings: Option<&Mount>) -> Burst {
@@ -86,6 +92,35 @@ impl LiveMount {
             true => fork_offset.adopt(clock, now, lead_us),
             false => clock.follow(now, lead_us),
         });
+    }
+
+    /// Call before appending another node's frames, the first of which is `frame` long. If this node's listeners have run dry, they
+    /// are sent nothing until the backlog is here. The log keeps all of it for HLS.
+    pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
+        // The deficit is checked first, because this runs for every batch.
+        let deficit = self.deficit().filter(|deficit| *deficit > DRY_MARGIN && self.listeners() > 0);
+        if deficit.is_some_and(|deficit| deficit > self.player_buffer(settings).most + DRY_MARGIN + frame) {
+            let now = self.playout_time();
+            self.with_playout(|playout| playout.backlog_since = playout.backlog_since.or(Some(now)));
+        }
+    }
+
+    /// Whether listeners are waiting for a backlog.
+    pub(crate) fn awaits_backlog(&self) -> bool {
+        self.with_playout(|playout| playout.backlog_since.is_some())
+    }
+
+    /// Once the backlog has arrived, lets listeners skip all of it but one buffer. More would delay them for good.
+    pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
+        let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
+        let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
+        if deficit <= DRY_MARGIN + buffer.frame || self.playout_time() >= since + BACKLOG_TIMEOUT {
+            let keep_us = micros(buffer.most.saturating_sub(deficit)).unsigned_abs();
+            for way in [Way::AsSent, Way::OneChain].into_iter().filter(|way| self.line(*way).listeners() > 0) {
+                self.with_chunks(way, |chunks, log| chunks.skip_to_last(log, keep_us));
+            }
+            self.with_playout(|playout| playout.backlog_since = None);
+        }
     }
 
     /// Whether the newest frames are a fallback's.

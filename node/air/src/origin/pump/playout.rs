@@ -29,16 +29,11 @@ impl Pump {
             return;
         }
         self.last_buffer = self.buffer();
-        // The stream is unbroken after a gap that could not be filled, unless the source is only starting.
-        let mut is_unbroken = false;
         while let Some(step) =
             self.live.with_playout_clock(|clock, now| self.regulator.step(now, clock, self.last_buffer))
         {
             match step {
-                Step::Fill(gap) => is_unbroken = !self.fill(gap).await && self.has_played,
-                Step::Splice(preamble) if is_unbroken => {
-                    self.write(preamble.into_iter().filter(|it| matches!(it.piece, Piece::Title(_))).collect())
-                }
+                Step::Fill(gap) => self.fill(gap).await,
                 step => self.perform(step),
             }
         }
@@ -66,9 +61,9 @@ impl Pump {
         }
     }
 
-    /// Inserts other audio for a gap. Returns whether there was any.
-    async fn fill(&mut self, gap: Duration) -> bool {
-        let Some(writer) = &mut self.writer else { return false };
+    /// Inserts other audio for a gap.
+    async fn fill(&mut self, gap: Duration) {
+        let Some(writer) = &mut self.writer else { return };
         let (claims, gap) = (&self.claims, gap.min(self.last_buffer.most));
         let cuts = if writer.continues_stream() {
             claims.gap_filler().fill(claims.context(), &self.live, gap).await
@@ -80,7 +75,7 @@ impl Pump {
             if self.has_played {
                 self.live.set_lead_us(0);
             }
-            return false;
+            return;
         }
         tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), gap_ms = gap.as_millis(), "filling a gap in the source");
         if let Some(numbering) = &self.numbering {
@@ -88,7 +83,7 @@ impl Pump {
         }
         writer.restart_splice();
         writer.push(cuts);
-        true
+        self.regulator.require_join_point();
     }
 
     fn write(&mut self, pieces: Vec<Numbered>) {

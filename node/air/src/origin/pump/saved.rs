@@ -63,7 +63,7 @@ impl Pump {
         pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
         let catalog = pump.claims.context().raft.catalog();
         // Between the two processes: its next epoch would be beyond the kick.
-        if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch >= epoch) {
+        if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
             pump.seat.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
             pump.go_on_with(writer, splicer, joins);

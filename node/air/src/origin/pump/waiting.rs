@@ -7,7 +7,7 @@ use autoradio_media::Piece;
 use autoradio_policy::{claims::may_contest, fallback::is_holder_suspect, takeover::may_return};
 use tokio_util::sync::CancellationToken;
 
-use super::{Ended, Pump};
+use super::{Ended, Login, Pump};
 use crate::{
     onair::WaitingSource,
     origin::{Urgency, Writer, seize},
@@ -45,14 +45,17 @@ impl Pump {
     pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<Ended> {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
         let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
-        if may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air()) {
+        let contests = may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air());
+        if contests {
             self.live.set_needs_merge(true);
             match self.claim_again().await {
                 Ok(()) => return None,
                 Err(why) => tracing::info!(mount = %self.live.name(), "the other claim stands: {why}"),
             }
         }
-        if rival.priority == self.origin.priority || self.reconnects_by_itself() {
+        // A working encoder that loses after a partition stays connected: the winner's password may turn out to be revoked.
+        let stays = contests && self.login != Login::own();
+        if (rival.priority == self.origin.priority && !stays) || self.reconnects_by_itself() {
             return Some(Ended::Overtaken);
         }
         self.give_way("another source took the mount over");
@@ -86,7 +89,7 @@ impl Pump {
             BEFORE_FALLBACK
         });
         let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
-        if is_low || may_return(&view, present, &self.origin) {
+        if is_low || may_return(&view, name, present, &self.origin) {
             let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Usual };
             match seize(&self.claims, &self.live, (&self.origin, &self.seat), urgency).await {
                 Ok((handle, held)) => {

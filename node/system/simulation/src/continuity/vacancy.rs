@@ -75,7 +75,7 @@ impl Node {
                 let claim = self.claim.as_ref();
                 let purpose = match claim.is_some_and(has_stalled) {
                     true => Some(Purpose::Replace),
-                    false => may_return(&self.view, claim, &connection.origin).then_some(Purpose::Return),
+                    false => may_return(&self.view, &env.mount, claim, &connection.origin).then_some(Purpose::Return),
                 };
                 purpose.filter(|_| is_ready() && !env.has(Planted::NoReturn))
             }
