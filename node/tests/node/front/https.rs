@@ -198,8 +198,9 @@ async fn a_connection_of_http2_ends_with_its_answer_for_hls() {
     let connection = tokio::spawn(connection);
     let request = Request::get("https://radio.test/live.m3u8").body(()).unwrap();
     assert_eq!(client.send_request(request, true).unwrap().0.await.unwrap().status(), 404);
-    // Though the client would ask for more.
-    timeout(LIMIT, connection).await.unwrap().unwrap().unwrap();
+    // Though the client would ask for more. Its own last frame may find the socket closed already.
+    let ended = timeout(LIMIT, connection).await.unwrap().unwrap();
+    assert!(ended.as_ref().err().is_none_or(h2::Error::is_io), "{ended:?}");
     station.cluster.shutdown().await;
 }
 
