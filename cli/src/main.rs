@@ -19,6 +19,7 @@ mod login;
 mod members_and_backups;
 mod mount_settings;
 mod near_words;
+mod on_air;
 mod ops;
 mod people;
 mod piped_answer;

@@ -154,6 +154,7 @@ do_what_is_mentioned() {
     run 1 'radioctl drain host1 && radioctl undrain host1'
     run 1 'radioctl cluster set acme-email dj@example.org && radioctl cluster unset acme-email'
     run 1 'radioctl cluster set domain radio.example.org'
+    run 1 'radioctl cluster set sources-need-majority true && radioctl cluster unset sources-need-majority'
     run 1 'radioctl cluster set autopilot false && radioctl cluster set autopilot true'
     run 1 'radioctl user add dj --role operator --prefix /dj/ >/dev/null && radioctl audit' 'user'
     run 1 'etcdctl alarm list && etcdctl alarm disarm && etcdctl get --prefix autoradio/' autoradio/

@@ -3,7 +3,7 @@
 use autoradio_proto::admin as wire;
 
 use super::{Mount, Node, Playing, Relay, Settings, Status, Transcode, playlist_urls};
-use crate::render::playing_of;
+use crate::on_air::playing_of;
 
 fn given(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)

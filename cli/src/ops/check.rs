@@ -10,7 +10,8 @@ use crate::{
     error::{CliError, Effect},
     exit::Exit,
     json::Playing,
-    render::{impaired_mounts, is_on_air, playing_of, playing_sentence},
+    on_air::{is_on_air, playing_of},
+    render::{impaired_mounts, playing_sentence},
     sanitize,
 };
 

@@ -7,11 +7,16 @@ use autoradio_text::shell;
 
 use super::{
     Look,
-    playing::{self, playing_of, playing_sentence},
+    playing::{self, playing_sentence},
     table::{Column, pairs, table},
     units::{count, kbit},
 };
-use crate::{duration, json::playlist_urls, sanitize};
+use crate::{
+    duration,
+    json::playlist_urls,
+    on_air::{is_on_air, playing_of},
+    sanitize,
+};
 
 /// All mounts, and a sentence for each that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
@@ -152,11 +157,6 @@ fn urls(mount: &MountInfo) -> String {
         Some(row) => format!("\nEncoder\n{}{text}", pairs(&[row])),
         None => text,
     }
-}
-
-/// Whether frames come in.
-pub(crate) fn is_on_air(mount: &MountInfo) -> bool {
-    !mount.origin.is_empty() && !mount.waiting
 }
 
 fn origin(mount: &MountInfo) -> String {

@@ -4,27 +4,11 @@ use std::time::Duration;
 
 use autoradio_proto::admin::{MountInfo, Playing};
 
-use super::{Colour, Look, mount::is_on_air};
-use crate::{duration, sanitize};
+use super::{Colour, Look};
+use crate::{duration, on_air::playing_of, sanitize};
 
 /// `status` and `check` name this many impaired mounts and count the rest, so that they fit on a screen.
 const NAMED_MAX: usize = 5;
-
-/// What the node reports. For a node of an earlier version, what its other fields imply.
-pub(crate) fn playing_of(mount: &MountInfo) -> Playing {
-    mount.playing.clone().unwrap_or_else(|| {
-        let (kind, name) = match (mount.fallback.as_str(), mount.dj.as_str()) {
-            _ if !is_on_air(mount) => ("nothing", ""),
-            ("", "") if mount.user_agent.starts_with("relay of ") => ("relay", ""),
-            ("", "") if mount.source.starts_with('/') => ("transcoder", mount.source.as_str()),
-            ("", "") => ("source", ""),
-            ("", dj) => ("dj", dj),
-            (fallback, _) => ("fallback", fallback),
-        };
-        let impaired = mount.waiting || kind == "fallback";
-        Playing { kind: kind.into(), name: name.into(), impaired, ..Playing::default() }
-    })
-}
 
 fn after(separator: &str, text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("{separator}{text}") }

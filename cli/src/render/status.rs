@@ -9,7 +9,11 @@ use super::{
     table::{Column, table},
     units::{count, mbit, plural},
 };
-use crate::{duration, sanitize};
+use crate::{
+    duration,
+    on_air::{is_on_air, playing_of},
+    sanitize,
+};
 
 /// The whole screen.
 pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
@@ -37,13 +41,13 @@ fn headline(reply: &StatusReply, look: Look) -> String {
         _ => ("▲", Colour::Poor),
     };
     let well = reply.nodes.iter().filter(|node| node.state != "silent").count();
-    let on_air = reply.mounts.iter().filter(|mount| mount::is_on_air(mount)).count();
+    let on_air = reply.mounts.iter().filter(|mount| is_on_air(mount)).count();
     let heard = reply.nodes.iter().filter(|node| node.state != "silent");
     let listeners = heard.map(|node| node.listeners).fold(0, u32::saturating_add);
     let health = look.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
     let listeners = if listeners == 1 { "1 listener".into() } else { format!("{} listeners", count(listeners)) };
     let nodes = format!("{well} of {} up", plural(reply.nodes.len(), "node"));
-    let on_fallback = match reply.mounts.iter().filter(|mount| playing::playing_of(mount).kind == "fallback").count() {
+    let on_fallback = match reply.mounts.iter().filter(|mount| playing_of(mount).kind == "fallback").count() {
         0 => String::new(),
         count => format!(" ({count} on fallback)"),
     };
