@@ -236,6 +236,12 @@ fn is_last_page(data: &Bytes) -> bool {
     Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.pieces().is_empty())
 }
 
+/// Whether `data` is a splicer's last page of a stream that these headers did not begin.
+pub(crate) fn ends_other_stream(data: &Bytes, header: impl FnOnce() -> Option<Bytes>) -> bool {
+    let serial = Page::new(data.clone()).filter(|_| is_last_page(data)).map(|page| page.marks.serial);
+    serial.is_some_and(|serial| header().is_some_and(|it| pages(&it).iter().all(|page| page.marks.serial != serial)))
+}
+
 fn joined(mut parts: Vec<Bytes>) -> Bytes {
     if parts.len() == 1 {
         return parts.pop().unwrap_or_default();

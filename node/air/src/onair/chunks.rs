@@ -111,6 +111,7 @@ impl Chunks {
                 .map(|e| e.content_type.as_str().into())
                 .or(self.content_type.take());
             self.chain = self.chain.at(log, last.position);
+            frames.retain(|frame| !log.ends_foreign_chain(frame));
             let bytes = self.join(&frames);
             if bytes.is_empty() {
                 continue;
@@ -197,7 +198,7 @@ impl Chunks {
         self.chain = start.0.at(log, upto);
         // A title that is in force counts for a listener that joins now, whenever it came.
         self.title = log.title().or(self.title.take());
-        for frame in frames.iter().filter(|f| f.kind != FrameKind::Title) {
+        for frame in frames.iter().filter(|f| f.kind != FrameKind::Title && !log.ends_foreign_chain(f)) {
             bytes.extend_from_slice(&frame.data);
         }
         self.content_type =

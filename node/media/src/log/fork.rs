@@ -1,7 +1,7 @@
 //! Queries for joining two logs that have had different origins, as after a partition.
 
 use super::MountLog;
-use crate::Position;
+use crate::{Container, Frame, FrameKind, Position, ogg_splice::ends_other_stream};
 
 impl MountLog {
     /// Whether the log has a frame at this position.
@@ -17,6 +17,16 @@ impl MountLog {
         after.map(|frame| i64::from(frame.duration_us)).sum()
     }
 
+    /// Whether this frame ends an Ogg chain that only the other side of a fork has played. Listeners must not get it: ffmpeg stops
+    /// at a page of a stream that it does not know.
+    #[must_use]
+    pub fn ends_foreign_chain(&self, frame: &Frame) -> bool {
+        frame.kind == FrameKind::Continue
+            && frame.duration_us == 0
+            && self.container(frame.position.epoch) == Some(Container::Ogg)
+            && ends_other_stream(&frame.data, || Some(self.header_for(frame.position)?.data))
+    }
+
     /// The first frame of the newest merge epoch. A log that ends with any earlier frame can continue there.
     #[must_use]
     pub fn merge_point(&self) -> Option<Position> {
@@ -30,7 +40,10 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::{EpochStart, Frame, FrameKind, LogLimits};
+    use crate::{
+        EpochStart, LogLimits,
+        ogg::{Marks, Page},
+    };
 
     fn play(log: &mut MountLog, epoch: u64, continues: Option<Position>, seconds: u64) {
         log.begin_epoch(EpochStart { epoch, content_type: "audio/aac".into(), continues }).unwrap();
@@ -51,6 +64,19 @@ mod tests {
         assert_eq!(log.merge_point(), Some(Position { epoch: 3, seq: 0 }));
         assert!(!log.contains(other_side));
         assert_eq!(log.audio_us_after(other_side), 3_000_000);
+    }
+
+    #[test]
+    fn last_page_of_the_other_sides_chain_is_foreign() {
+        let mut log = MountLog::new(LogLimits::default());
+        log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
+        let frame = |seq, kind, data| Frame { position: Position { epoch: 1, seq }, kind, duration_us: 0, data };
+        log.append(frame(0, FrameKind::Header, Page::of(0, 7, 0, &[b"OpusHead"]).data)).unwrap();
+        let last_page = |serial| {
+            let page = Page::of(0, serial, 1, &[]);
+            frame(1, FrameKind::Continue, page.with(Marks { eos: true, ..page.marks }))
+        };
+        assert_eq!([7, 8].map(|serial| log.ends_foreign_chain(&last_page(serial))), [false, true]);
     }
 
     #[test]
