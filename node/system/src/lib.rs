@@ -35,7 +35,7 @@ pub use numbered_mp3::{NumberedListener, NumberedSource, Run};
 pub use own_ca::OwnCa;
 pub use own_etc::own_etc;
 pub use process::{go_first, open_files, resident_kib};
-pub use testbed::{Host, Job, Testbed, program};
+pub use testbed::{Host, Job, Link, Testbed, program};
 pub use timing::record_time;
 pub use tones::{Tone, heard};
 pub use wait::{TIMEOUT, wait_until};

@@ -43,6 +43,17 @@ impl Host {
     }
 }
 
+/// The quality of a host's link, for [`Testbed::delay`]. The default has no delay and no loss.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Link {
+    /// The round trip. Each direction takes half of it.
+    pub rtt_ms: u32,
+    /// The most by which the delay varies in each direction. Packets keep their order.
+    pub jitter_ms: u32,
+    /// The share of packets that is lost in each direction.
+    pub loss_percent: f64,
+}
+
 /// Hosts in network namespaces, joined by a bridge.
 #[derive(Debug)]
 pub struct Testbed {
@@ -146,6 +157,24 @@ impl Testbed {
         let output = self.command(arguments).output().map_err(|error| error.to_string())?;
         let said = || String::from_utf8_lossy(&output.stderr).trim().to_owned();
         if output.status.success() { Ok(()) } else { Err(said()) }
+    }
+
+    /// Sets a node's link with the other nodes, or the client's link with all nodes. Between two delayed nodes the
+    /// larger of each value applies. The setting outlasts `cut`, `unplug`, `kill` and `heal`.
+    pub fn delay(&self, host: Host, link: Link) {
+        let [rtt, jitter, loss] = [link.rtt_ms.into(), link.jitter_ms.into(), link.loss_percent].map(|n| n.to_string());
+        self.script(&["delay", &host.argument(), &rtt, &jitter, &loss]);
+    }
+
+    /// Holds back all packets on the link that [`Testbed::delay`] sets, and delivers them after `duration`.
+    /// Returns at once.
+    pub fn stall(&self, host: Host, duration: Duration) {
+        self.script(&["stall", &host.argument(), &duration.as_millis().to_string()]);
+    }
+
+    /// Makes new TCP connections between hosts use CUBIC, even if a program asks for another algorithm.
+    pub fn force_cubic(&self) {
+        self.script(&["cubic"]);
     }
 
     /// Runs a program on a host to its end.
