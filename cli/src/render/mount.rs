@@ -14,7 +14,7 @@ use super::{
 use crate::{
     duration,
     json::playlist_urls,
-    on_air::{is_on_air, playing_of},
+    on_air::playing_of,
     sanitize,
 };
 
@@ -263,6 +263,7 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{super::example, *};
+    use crate::on_air::is_on_air;
 
     #[test]
     fn a_new_mount() {
