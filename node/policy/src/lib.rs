@@ -31,6 +31,7 @@ pub mod isolation;
 pub mod label;
 pub mod lag;
 pub mod leases;
+pub mod link;
 pub mod load_change;
 pub mod log_holders;
 pub mod media_type;

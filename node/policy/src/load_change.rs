@@ -6,17 +6,17 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, NodeId};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
-use crate::{Load, MountLoad, claims::ClaimReport};
+use crate::{Load, MountLoad, claims::ClaimReport, link::Link};
 
 /// A load, for who has the one before.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LoadChange {
-    /// What the node says of itself: whole, without its mounts and claims.
+    /// What the node says of itself: whole, without its mounts, claims and links.
     node: Load,
     /// What is new of mounts.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -27,6 +27,9 @@ pub struct LoadChange {
     /// Claim reports that are new or changed; `None` for one that was removed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     claims: BTreeMap<MountName, Option<ClaimReport>>,
+    /// Links that are new or changed; `None` for one that was removed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    links: BTreeMap<NodeId, Option<Link>>,
 }
 
 /// What is new of a mount's log. Its names are those of [`MountLoad`].
@@ -104,9 +107,12 @@ impl LoadChange {
         };
         let claims = before.claims.keys().chain(after.claims.keys());
         let claims = claims.filter(|name| before.claims.get(*name) != after.claims.get(*name));
+        let links = before.links.keys().chain(after.links.keys());
+        let links = links.filter(|node| before.links.get(node) != after.links.get(node));
         Self {
+            links: links.map(|node| (*node, after.links.get(node).copied())).collect(),
             claims: claims.map(|name| (name.clone(), after.claims.get(name).cloned())).collect(),
-            node: Load { mounts: BTreeMap::new(), claims: Arc::default(), ..after.clone() },
+            node: Load { mounts: BTreeMap::new(), claims: Arc::default(), links: BTreeMap::new(), ..after.clone() },
             mounts: after.mounts.iter().filter_map(changed).collect(),
             gone: before.mounts.keys().filter(|name| !after.mounts.contains_key(*name)).cloned().collect(),
         }
@@ -127,7 +133,14 @@ impl LoadChange {
                 None => Arc::make_mut(&mut claims).remove(&name),
             };
         }
-        Load { mounts, claims, ..self.node }
+        let mut links = before.links.clone();
+        for (node, link) in self.links {
+            match link {
+                Some(link) => links.insert(node, link),
+                None => links.remove(&node),
+            };
+        }
+        Load { mounts, claims, links, ..self.node }
     }
 }
 
@@ -177,7 +190,10 @@ mod tests {
         let mounts = prop::collection::btree_map("/[a-d]".prop_map(|path| name(&path)), log(), 0..4);
         let report = (0..3_u64).prop_map(|released| ClaimReport { released, ..ClaimReport::default() });
         let claims = prop::collection::btree_map("/[a-d]".prop_map(|path| name(&path)), report, 0..4);
-        (0..3_u64, any::<bool>(), mounts, claims).prop_map(|(sequence, ready, mounts, claims)| Load {
+        let link = (0..3_u32).prop_map(|rtt_ms| Link { rtt_ms, ..Link::default() });
+        let links = prop::collection::btree_map(1..4_u64, link, 0..4);
+        (0..3_u64, any::<bool>(), mounts, claims, links).prop_map(|(sequence, ready, mounts, claims, links)| Load {
+            links,
             claims: Arc::new(claims),
             sequence,
             ready,
@@ -205,6 +221,12 @@ mod tests {
         assert!(bytes(&after, &before) < 40_000, "{}", bytes(&after, &before));
         assert!(bytes(&after, &after) < 400, "{}", bytes(&after, &after));
         assert!(!is_news(&before, &after));
+    }
+
+    #[test]
+    fn unchanged_links_are_not_sent() {
+        let load = Load { links: (1..50).map(|node| (node, Link::default())).collect(), ..Load::default() };
+        assert_eq!(LoadChange::between(&load, &load), LoadChange::default());
     }
 
     fn log_at(seq: u64) -> MountLoad {

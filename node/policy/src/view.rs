@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     claims::ClaimReports,
     https::HttpsLoad,
+    link::Link,
     playing::ChangeTimes,
     reach::{Told, Unreached},
     settings::ClusterSettings,
@@ -98,6 +99,12 @@ pub struct Load {
     pub clock_ms: u64,
     /// The nodes whose port for other nodes this one does not reach.
     pub unreached: BTreeMap<NodeId, Unreached>,
+    /// Its link to each peer that has responded to it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub links: BTreeMap<NodeId, Link>,
+    /// For each node that it copies audio from, how far the slowest of those copies is behind. Absent below 500 ms.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub replication_lag_ms: BTreeMap<NodeId, u32>,
     /// What is wrong with mounts there (dead air, a file that cannot be made ready), a sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mount_problems: Vec<String>,

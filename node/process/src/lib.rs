@@ -15,4 +15,5 @@ pub mod port_service;
 pub mod response_guard;
 pub mod socket_unit;
 pub mod supervisor;
+pub mod tcp_info;
 pub mod uptime;

@@ -32,6 +32,10 @@ const ADMIN: Share = Share { least: 16, usual: 128 };
 /// One for each mount that the local Icecast has.
 const FEEDS: Share = Share { least: 32, usual: 1_024 };
 
+/// Audio connections in a large cluster with lossy links: 32 to and from each of fifty nodes. They get what the system grants
+/// beyond [`Places::files_wanted`], half for each direction, and their absence is no reason for a complaint.
+const AUDIO: u64 = 2 * 1_600;
+
 const SHARES: [Share; 6] = [FRONT, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
 
 /// How many connections of each kind a node may have at a time, all its addresses together.
@@ -64,6 +68,12 @@ impl Places {
         OWN + u64::from(max_clients) + SHARES.iter().map(|share| share.usual).sum::<u64>()
     }
 
+    /// How many open files a node can make use of.
+    #[must_use]
+    pub fn files_useful(max_clients: u32) -> u64 {
+        Self::files_wanted(max_clients) + AUDIO
+    }
+
     /// How many it needs to have any listener at all.
     #[must_use]
     pub fn files_needed() -> u64 {
@@ -82,11 +92,12 @@ impl Places {
             let places = share.least + (share.usual - share.least) * left / missing;
             usize::try_from(places).unwrap_or(usize::MAX)
         };
+        let audio = granted.saturating_sub(Self::files_wanted(max_clients)).min(AUDIO);
         Some(Self {
             listeners,
             front: places(FRONT),
             clients: places(CLIENTS),
-            peers: places(PEERS),
+            peers: places(PEERS) + usize::try_from(audio / 2).unwrap_or(0),
             dns: places(DNS),
             admin: places(ADMIN),
             feeds: places(FEEDS),
@@ -172,6 +183,11 @@ mod tests {
             assert_eq!(places.complaint(), None);
         }
         assert_eq!(Places::default().listeners, 1_000);
+    }
+
+    #[test]
+    fn fifty_nodes_may_each_open_all_their_audio_connections() {
+        assert!(Places::new(1_000, Places::files_useful(1_000)).unwrap().peers >= 50 * (32 + 2));
     }
 
     #[test]

@@ -100,7 +100,7 @@ impl Facts {
         local_ips.dedup();
         let ipv6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
         let (capacity, activated) = (Capacity::look(options), socket_unit::addresses());
-        let open_files = open_files::raise(Places::files_wanted(capacity.clients(options).value));
+        let open_files = open_files::raise(Places::files_useful(capacity.clients(options).value));
         Self {
             host_name,
             host_ips,

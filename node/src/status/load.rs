@@ -36,6 +36,8 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         unreached: ctx.peers.doors().unreached(),
+        links: ctx.peers.links(),
+        replication_lag_ms: BTreeMap::new(),
         mount_problems: air.problems.all(),
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,

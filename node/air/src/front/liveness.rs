@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_process::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 
 /// A source that is silent is probed so often, and is gone when its machine has not answered for so long.
@@ -30,7 +31,7 @@ pub(super) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
 
 /// Whether a listener's machine has stopped answering.
 pub(super) fn is_gone(socket: &impl AsRawFd) -> bool {
-    info(socket).is_some_and(|info| {
+    tcp_info(socket).is_some_and(|info| {
         info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
             && info.tcpi_last_ack_recv >= LISTENER_UNANSWERED_MS_MAX
     })
@@ -38,25 +39,5 @@ pub(super) fn is_gone(socket: &impl AsRawFd) -> bool {
 
 /// How long ago bytes came last.
 pub(super) fn idle(socket: &impl AsRawFd) -> Option<Duration> {
-    Some(Duration::from_millis(info(socket)?.tcpi_last_data_recv.into()))
-}
-
-#[allow(unsafe_code, reason = "neither socket2 nor rustix has TCP_INFO")]
-fn info(socket: &impl AsRawFd) -> Option<libc::tcp_info> {
-    let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;
-    // SAFETY: `tcp_info` is all integers, for which zeros are valid, and the kernel writes at most `len` bytes of it.
-    let (result, info) = unsafe {
-        let mut info: libc::tcp_info = std::mem::zeroed();
-        (
-            libc::getsockopt(
-                socket.as_raw_fd(),
-                libc::IPPROTO_TCP,
-                libc::TCP_INFO,
-                (&raw mut info).cast(),
-                &raw mut len,
-            ),
-            info,
-        )
-    };
-    (result == 0).then_some(info)
+    Some(Duration::from_millis(tcp_info(socket)?.tcpi_last_data_recv.into()))
 }

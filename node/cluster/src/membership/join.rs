@@ -197,7 +197,7 @@ pub(crate) struct JoinService {
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
         let met = Met::of(request.extensions()).cloned();
-        let Met { caller, guest } = met.ok_or_else(|| Status::internal("the connection was not looked at"))?;
+        let Met { caller, guest, .. } = met.ok_or_else(|| Status::internal("the connection was not looked at"))?;
         let _work = guest.work().ok_or_else(|| Status::unavailable("too many connect to this node; try again"))?;
         let request = request.into_inner();
         self.check_level(&request)?;

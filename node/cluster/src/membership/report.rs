@@ -171,12 +171,15 @@ impl Reporter {
         let mut client = client.map_err(|error| tonic::Status::internal(error.to_string()))?;
         // Of this call alone: counts of a process that has ended since mean nothing.
         let echo = Arc::new(AtomicU64::new(0));
+        let meter = self.peers.doors().meters.of(node);
+        meter.reports_restarted();
         let reports = {
             let (doors, echo, instance) = (self.peers.doors().clone(), echo.clone(), self.process.instance);
-            let (node_id, mut last) = (self.me, None);
+            let (node_id, meter, mut last) = (self.me, meter.clone(), None);
             WatchStream::new(self.own.clone()).map(move |own| {
                 doors.called(node);
                 let (load, after) = own.after(last.replace(own.sequence()));
+                meter.report_sent(load.len());
                 LoadReport { node_id, load, instance, echo: echo.load(Ordering::Relaxed), after }
             })
         };
@@ -184,6 +187,7 @@ impl Reporter {
         self.peers.doors().called(node);
         let mut replies = client.report(reports).await?.into_inner();
         while let Some(reply) = replies.message().await? {
+            meter.response_received();
             self.peers.doors().answered(node);
             self.loads.answered(node, &unreached(&reply));
             echo.store(reply.seen, Ordering::Relaxed);

@@ -2,6 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -9,7 +10,14 @@ use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use super::{name_resolution::Host, reachability::Reachability, socket, stream::Stream};
+use super::{
+    link_meter::LinkMeter,
+    monitor::{KeepAlive, Monitor},
+    name_resolution::Host,
+    reachability::Reachability,
+    socket,
+    stream::{Monitored, Stream},
+};
 use crate::{
     gathered_writes::Gathered,
     trust::{Keyring, PeerName, Wire, explain},
@@ -18,18 +26,11 @@ use crate::{
 /// The largest message in either direction: a snapshot's piece (3 MiB) or a batch of frames, with room.
 pub const MESSAGE_MAX_BYTES: usize = 8 << 20;
 
-/// A node in the same network answers at once or not at all.
+/// The timeout of the TCP handshake on a LAN, and with a peer whose round trip is not known yet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A handshake takes a millisecond of either side's time, and more on busy machines.
+/// The timeout of the TLS handshake on a LAN. It takes a millisecond of CPU time on either side, and longer on busy machines.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A silent connection is probed after this, and given up after as long again.
-const KEEP_ALIVE: Duration = Duration::from_secs(5);
-
-/// The same where urgent calls go, and how long the answer may take. After a cut the system tries a connection again ever more seldom:
-/// one of three seconds cost another three, while a new connection is made within one.
-const URGENT_KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2));
 
 /// What one stream may have in flight: two seconds of the richest audio.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
@@ -81,17 +82,18 @@ impl PeerUrl {
 
     fn endpoint(&self) -> Endpoint {
         Endpoint::from(self.uri.clone())
-            .connect_timeout(CONNECT_TIMEOUT + HANDSHAKE_TIMEOUT)
-            .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(KEEP_ALIVE)
+            .http2_keep_alive_interval(KeepAlive::USUAL.interval)
+            .keep_alive_timeout(KeepAlive::USUAL.timeout_max())
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
     }
 
-    async fn tcp(&self) -> io::Result<TcpStream> {
-        let stream = timeout(CONNECT_TIMEOUT, self.host.connect()).await??;
-        socket::prepare(&stream)?;
+    async fn tcp(&self, meter: &LinkMeter) -> io::Result<TcpStream> {
+        let limit = link::timeout(CONNECT_TIMEOUT, meter.round_trip(), REQUEST_ROUND_TRIPS);
+        let stream = timeout(limit, self.host.connect()).await??;
+        let handshake = socket::prepare(&stream)?;
+        meter.record_handshake(handshake.round_trip, handshake.uses_bbr);
         Ok(stream)
     }
 
@@ -100,10 +102,19 @@ impl PeerUrl {
     /// # Errors
     /// The system's, or the handshake's: see [`crate::trust::explain`].
     pub(crate) async fn connect_tls(&self, config: Arc<ClientConfig>) -> io::Result<TlsStream<TcpStream>> {
-        let stream = self.tcp().await?;
+        self.connect_tls_metered(config, &LinkMeter::default()).await
+    }
+
+    async fn connect_tls_metered(
+        &self,
+        config: Arc<ClientConfig>,
+        meter: &LinkMeter,
+    ) -> io::Result<TlsStream<TcpStream>> {
+        let stream = self.tcp(meter).await?;
         // Not looked at: a node is known by its id, wherever it is.
         let name = ServerName::try_from("peer.invalid").expect("this is a name");
-        timeout(HANDSHAKE_TIMEOUT, TlsConnector::from(config).connect(name, stream)).await?
+        let limit = link::timeout(HANDSHAKE_TIMEOUT, meter.round_trip(), LOSSY_ROUND_TRIPS);
+        timeout(limit, TlsConnector::from(config).connect(name, stream)).await?
     }
 
     /// A channel over a connection that was made; it makes no other.
@@ -129,40 +140,42 @@ impl PeerUrl {
     /// node's door.
     #[must_use]
     pub fn channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
-        self.to(self.endpoint(), keyring, meant, doors)
+        self.to(KeepAlive::USUAL, keyring, meant, doors)
     }
 
     /// The same for urgent calls.
     pub(crate) fn urgent_channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
-        let (interval, limit) = URGENT_KEEP_ALIVE;
-        let endpoint = self.endpoint().http2_keep_alive_interval(interval).keep_alive_timeout(limit);
-        self.to(endpoint, keyring, meant, doors)
+        self.to(KeepAlive::CONTROL, keyring, meant, doors)
     }
 
-    fn to(&self, endpoint: Endpoint, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
+    fn to(&self, keep_alive: KeepAlive, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
+        let endpoint =
+            self.endpoint().http2_keep_alive_interval(keep_alive.interval).keep_alive_timeout(keep_alive.timeout_max());
         let (url, keyring, doors) = (self.clone(), keyring.clone(), doors.clone());
         let connector = tower::service_fn(move |_: Uri| {
             let (url, keyring, doors) = (url.clone(), keyring.clone(), doors.clone());
             async move {
-                let connected = url.connect(&keyring, meant).await;
+                let meter = doors.meters.of(meant.node_id);
+                let connected = url.connect(&keyring, meant, &meter).await;
                 let stream = connected.inspect_err(|error| doors.failed(meant.node_id, error))?;
-                Ok::<_, io::Error>(TokioIo::new(Gathered::new(stream)))
+                let monitor = Monitor::new(Arc::new(meter.into()), keep_alive);
+                Ok::<_, io::Error>(TokioIo::new(Gathered::new(Monitored { stream, monitor })))
             }
         });
         endpoint.connect_with_connector_lazy(connector)
     }
 
-    async fn connect(&self, keyring: &Keyring, meant: PeerName) -> io::Result<Stream> {
+    async fn connect(&self, keyring: &Keyring, meant: PeerName, meter: &LinkMeter) -> io::Result<Stream> {
         match keyring.client_config(meant).filter(|_| self.tls) {
             Some(config) => {
-                let connected = self.connect_tls(config).await;
+                let connected = self.connect_tls_metered(config, meter).await;
                 let stream = connected.map_err(|error| io::Error::new(error.kind(), explain(&error)))?;
                 Ok(Stream::Tls(Box::new(stream.into())))
             }
             None if keyring.wire() == Wire::Tls => {
                 Err(io::Error::other("its peer URL begins with http://, and this cluster speaks TLS only"))
             }
-            None => Ok(Stream::Plain(self.tcp().await?)),
+            None => Ok(Stream::Plain(self.tcp(meter).await?)),
         }
     }
 }

@@ -134,7 +134,11 @@ mod tests {
     async fn check(caller: Identity, target: NodeId) -> Result<CallFrom, String> {
         let mut request = Envelope::new(&caller, target).call(Request::new(())).unwrap();
         let guest = autoradio_process::connection_limits::ConnectionLimits::new(1).enter(None).await.unwrap().into();
-        request.extensions_mut().insert(Met { caller: Caller { addr: ADDR, tls: None }, guest });
+        request.extensions_mut().insert(Met {
+            caller: Caller { addr: ADDR, tls: None },
+            guest,
+            meter: Default::default(),
+        });
         let checked = CHECK.clone().call(request);
         checked.map(|r| *r.extensions().get::<CallFrom>().unwrap()).map_err(|status| {
             assert_eq!(status.code(), tonic::Code::FailedPrecondition);

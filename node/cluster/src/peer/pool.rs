@@ -6,9 +6,11 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use autoradio_machine::{Catalog, NodeId};
+use autoradio_policy::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_store::Identity;
 use autoradio_watched::Watched;
@@ -27,7 +29,7 @@ pub type Client = PeerClient<InterceptedService<Channel, Envelope>>;
 pub enum Lane {
     /// Small and urgent: heartbeats, votes, proposals, keep-alives, loads.
     Control,
-    /// Large or long: audio, pieces of snapshots. A full window here must not delay a heartbeat.
+    /// Large or long, such as pieces of snapshots. A full window here must not delay a heartbeat.
     Data,
 }
 
@@ -53,6 +55,7 @@ struct Inner {
 /// The connections to one node, and the line over the first of them.
 pub(crate) struct Lanes {
     url: String,
+    at: PeerUrl,
     /// As it was when they were made: a cluster that changes to TLS calls anew.
     wire: Wire,
     pub(crate) control: Channel,
@@ -111,6 +114,30 @@ impl Peers {
         &self.inner.doors
     }
 
+    /// The round-trip time to `node`, unaffected by a stall or a busy CPU. Zero until the first connection to it.
+    #[must_use]
+    pub fn round_trip(&self, node: NodeId) -> Duration {
+        self.inner.doors.meters.round_trip(node)
+    }
+
+    /// The round-trip time to the most distant peer.
+    #[must_use]
+    pub fn longest_round_trip(&self) -> Duration {
+        self.inner.doors.meters.longest_round_trip()
+    }
+
+    /// The timeout for one request to `node` that is `base` on a LAN.
+    #[must_use]
+    pub fn request_timeout(&self, node: NodeId, base: Duration) -> Duration {
+        link::timeout(base, self.round_trip(node), link::REQUEST_ROUND_TRIPS)
+    }
+
+    /// The links to the peers, for the load report.
+    #[must_use]
+    pub fn links(&self) -> BTreeMap<NodeId, Link> {
+        self.inner.doors.meters.links()
+    }
+
     /// The peer URL of each member but this node.
     #[must_use]
     pub fn urls(&self) -> BTreeMap<NodeId, String> {
@@ -154,6 +181,17 @@ impl Peers {
         Ok(self.client_over(channel.clone(), node))
     }
 
+    /// A client for `node` on a TCP connection of its own. The first call opens the connection. It closes when the last clone
+    /// of the client is dropped and its calls have ended.
+    ///
+    /// # Errors
+    /// As [`Peers::client`].
+    pub fn new_audio_connection(&self, node: NodeId) -> Result<Client, PeerError> {
+        let meant = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
+        let channel = self.lanes(node)?.at.channel(&self.inner.keyring, meant, &self.inner.doors);
+        Ok(self.client_over(channel, node))
+    }
+
     pub(crate) fn client_over(&self, channel: Channel, node: NodeId) -> Client {
         let excludes = self.inner.excludes_earlier_releases.load(Ordering::Acquire);
         let envelope = Envelope::new(&self.inner.me, node).excluding_earlier_releases(excludes);
@@ -188,7 +226,7 @@ impl Peers {
         let meant = PeerName { cluster_id: self.inner.me.cluster_id, node_id: node };
         let (keyring, doors) = (&self.inner.keyring, &self.inner.doors);
         let (control, data) = (at.urgent_channel(keyring, meant, doors), at.channel(keyring, meant, doors));
-        let lanes = Arc::new(Lanes { url: url.into(), wire, control, data, line: Slot::default() });
+        let lanes = Arc::new(Lanes { url: url.into(), at, wire, control, data, line: Slot::default() });
         pool.insert(node, lanes.clone());
         Ok(lanes)
     }

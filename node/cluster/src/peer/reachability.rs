@@ -9,11 +9,16 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_policy::reach::{Unreached, Why};
+use autoradio_policy::{
+    link::{self, LOSSY_ROUND_TRIPS},
+    reach::{Unreached, Why},
+};
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
+use super::link_meter::LinkMeters;
+
 /// A node that has not answered for so long is not reached, where it has not answered so many calls either: a process that was
-/// stopped for a while, or a machine that slept, has made one.
+/// stopped for a while, or a machine that slept, has made one. The time is that of a LAN.
 const UNANSWERED: (Duration, u32) = (Duration::from_millis(1_500), 3);
 
 /// The longest reason that is passed on, in characters.
@@ -23,6 +28,7 @@ const SAID_MAX: usize = 200;
 #[derive(Clone, Debug, Default)]
 pub struct Reachability {
     inner: Arc<Mutex<BTreeMap<NodeId, ConnectionLimits>>>,
+    pub(crate) meters: LinkMeters,
 }
 
 #[derive(Debug, Default)]
@@ -54,19 +60,21 @@ impl Reachability {
     /// The nodes that are not reached.
     #[must_use]
     pub fn unreached(&self) -> BTreeMap<NodeId, Unreached> {
-        let unreached = |door: &ConnectionLimits| {
+        let unreached = |node: NodeId, door: &ConnectionLimits| {
             let (since, calls) = door.unanswered?;
             let passed = since.elapsed();
             let (why, said) = door.why.clone().unwrap_or_default();
             let for_ms = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
-            (passed >= UNANSWERED.0 && calls >= UNANSWERED.1).then_some(Unreached { for_ms, why, said })
+            let timeout = link::timeout(UNANSWERED.0, self.meters.round_trip(node), LOSSY_ROUND_TRIPS);
+            (passed >= timeout && calls >= UNANSWERED.1).then_some(Unreached { for_ms, why, said })
         };
-        self.lock().iter().filter_map(|(node, door)| Some((*node, unreached(door)?))).collect()
+        self.lock().iter().filter_map(|(node, door)| Some((*node, unreached(*node, door)?))).collect()
     }
 
     /// Forgets nodes that are no members any more.
     pub(crate) fn retain(&self, keep: impl Fn(NodeId) -> bool) {
         self.lock().retain(|node, _| keep(*node));
+        self.meters.retain(keep);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, ConnectionLimits>> {

@@ -1,22 +1,38 @@
-//! What the system is told of a connection between two nodes, on either side of it.
+//! Socket options of a connection between two nodes, at both of its ends.
 
 use std::{io, time::Duration};
 
+use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_process::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
-/// What is written and not taken for so long ends a connection: a node reads at once, whatever it is doing. HTTP/2 would wait for
-/// room to say good-bye in, and keep the place of one that never reads for ever; and after a cut the system tries again ever more
-/// seldom, while a new connection is made at once.
-const UNTAKEN_MAX: Duration = Duration::from_secs(5);
+/// On a LAN, data that stays unacknowledged or unread for this long closes the connection. HTTP/2 alone would wait for ever for a
+/// peer that never reads, and after an outage a new connection is faster than TCP's ever rarer retransmissions.
+const USER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Silence after which the system asks whether the other machine is there, and between two such questions.
-const ASKED_EVERY: Duration = Duration::from_secs(5);
+/// Idle time before a TCP keep-alive probe, and between two probes.
+const PROBE_EVERY: Duration = Duration::from_secs(5);
 
-/// Makes it one between nodes.
-pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
+/// What is known of a connection right after the TCP handshake.
+pub(crate) struct Handshake {
+    pub(crate) round_trip: Duration,
+    pub(crate) uses_bbr: bool,
+}
+
+/// Sets the options of a new connection.
+pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(ASKED_EVERY).with_interval(ASKED_EVERY))?;
-    socket.set_tcp_user_timeout(Some(UNTAKEN_MAX))
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY))?;
+    // The kernel refuses this to an unprivileged process unless the administrator has allowed BBR. Its default then stays.
+    let uses_bbr = socket.set_tcp_congestion(b"bbr").is_ok();
+    let round_trip = Duration::from_micros(tcp_info(stream).map_or(0, |info| info.tcpi_rtt).into());
+    set_round_trip(stream, round_trip)?;
+    Ok(Handshake { round_trip, uses_bbr })
+}
+
+/// Adapts the kernel's timeout to the round trip.
+pub(super) fn set_round_trip(stream: &TcpStream, round_trip: Duration) -> io::Result<()> {
+    SockRef::from(stream).set_tcp_user_timeout(Some(link::timeout(USER_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS)))
 }

@@ -16,6 +16,7 @@ use tokio::{
 use tokio_rustls::TlsStream;
 use tonic::{Extensions, transport::server::Connected};
 
+use super::monitor::{MeterSlot, Monitor};
 use crate::trust::{EXPORTER_BYTES, PeerName};
 
 /// A connection.
@@ -24,6 +25,12 @@ pub(crate) enum Stream {
     Plain(TcpStream),
     /// With.
     Tls(Box<TlsStream<TcpStream>>),
+}
+
+/// A connection that is measured, and closed when the peer stops responding.
+pub(crate) struct Monitored {
+    pub(crate) stream: Stream,
+    pub(crate) monitor: Monitor,
 }
 
 /// Who is at the other end of a connection that came in.
@@ -50,6 +57,7 @@ pub(crate) struct Met {
     pub(crate) caller: Caller,
     /// Its place, which is its own once it has called as a member.
     pub(crate) guest: Arc<Guest>,
+    pub(crate) meter: MeterSlot,
 }
 
 impl Met {
@@ -61,7 +69,7 @@ impl Met {
 
 /// A connection that came in.
 pub(crate) struct Accepted {
-    pub(crate) stream: Stream,
+    pub(crate) stream: Monitored,
     pub(crate) met: Met,
     /// Ends the connection when it is refused afterwards.
     pub(crate) cut: Cut,
@@ -99,6 +107,17 @@ impl AsyncRead for Accepted {
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.stream).poll_read(cx, buf)
+    }
+}
+
+impl AsyncRead for Monitored {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        match read {
+            Poll::Ready(_) => self.monitor.received(),
+            Poll::Pending => self.monitor.check(cx)?,
+        }
+        read
     }
 }
 
@@ -158,14 +177,26 @@ impl Stream {
     }
 }
 
+impl Monitored {
+    fn writable(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut dyn Write>> {
+        let socket = match &self.stream {
+            Stream::Plain(stream) => stream,
+            Stream::Tls(stream) => stream.get_ref().0,
+        };
+        self.monitor.before_write(socket, cx)?;
+        self.stream.inner()
+    }
+}
+
 impl Accepted {
     /// Who takes no answer is cut as well: while HTTP/2 waits for room to write in, it reads nothing.
     fn writable(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut dyn Write>> {
-        if self.cut.is_due(cx) { Err(io::ErrorKind::ConnectionAborted.into()) } else { self.stream.inner() }
+        if self.cut.is_due(cx) { Err(io::ErrorKind::ConnectionAborted.into()) } else { self.stream.writable(cx) }
     }
 }
 
 write_through!(Stream, |stream, cx| stream.inner());
+write_through!(Monitored, |monitored, cx| monitored.writable(cx));
 write_through!(Accepted, |accepted, cx| accepted.writable(cx));
 
 #[cfg(test)]
@@ -188,7 +219,9 @@ mod tests {
         let guest = Arc::new(door.enter(Some(addr.ip())).await.unwrap());
         let (silent, caller) = (guest.clone(), Caller { addr, tls: None });
         let cut = Cut::new(async move { silent.must_go().await });
-        let mut accepted = Accepted { stream: Stream::Plain(stream), met: Met { caller, guest }, cut };
+        let monitor = Monitor::new(MeterSlot::default(), crate::peer::monitor::KeepAlive::USUAL);
+        let stream = Monitored { stream: Stream::Plain(stream), monitor };
+        let mut accepted = Accepted { stream, met: Met { caller, guest, meter: MeterSlot::default() }, cut };
         let writing = tokio::spawn(async move { while accepted.write_all(&[0; 1 << 16]).await.is_ok() {} });
         // Whether there is a place in time is the machine's matter.
         let _place = door.enter(Some(Ipv4Addr::LOCALHOST.into())).await;

@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
+use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_process::{
     accept_errors::Accepting,
     connection_limits::{ConnectionLimits, Guest, Seldom},
@@ -17,8 +18,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     peer::{
+        monitor::{KeepAlive, MeterSlot, Monitor},
         socket,
-        stream::{Accepted, Caller, Cut, Met, Stream, TlsCaller},
+        stream::{Accepted, Caller, Cut, Met, Monitored, Stream, TlsCaller},
     },
     trust::{EXPORTER_BYTES, EXPORTER_LABEL, Keyring, PeerName, Wire, explain},
 };
@@ -26,7 +28,7 @@ use crate::{
 /// Accepted connections that wait to be served.
 const WAITING_MAX: usize = 64;
 
-/// How long the other side may take to say something, and then over the handshake.
+/// How long the other side may take to say something, and then over the handshake, on a LAN.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a connection lives that has not called as a member: joining takes some seconds.
@@ -132,13 +134,14 @@ impl Porter {
     }
 
     async fn greet(&self, stream: TcpStream, addr: SocketAddr, guest: Arc<Guest>) -> Result<Accepted, String> {
-        socket::prepare(&stream).map_err(|error| error.to_string())?;
+        let round_trip = socket::prepare(&stream).map_err(|error| error.to_string())?.round_trip;
+        let limit = link::timeout(GREETING_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS);
         let mut first = [0];
-        let said = timeout(GREETING_TIMEOUT, stream.peek(&mut first)).await;
+        let said = timeout(limit, stream.peek(&mut first)).await;
         let said = said.map_err(|_| "it says nothing")?.map_err(|error| error.to_string())?;
         let (stream, tls, plain) = match (said == 1 && first[0] == HANDSHAKE, self.keyring.wire()) {
             (true, Wire::Both | Wire::Tls) => {
-                let (stream, tls) = handshake(stream, &self.keyring).await?;
+                let (stream, tls) = handshake(stream, &self.keyring, limit).await?;
                 // Never cut: the token is nobody's.
                 (stream, Some(tls), CancellationToken::new())
             }
@@ -147,7 +150,9 @@ impl Porter {
             (false, Wire::Plain | Wire::Both) => (Stream::Plain(stream), None, self.plain.clone()),
         };
         let cut = Cut::new(cut(plain, guest.clone()));
-        Ok(Accepted { stream, met: Met { caller: Caller { addr, tls }, guest }, cut })
+        let meter = MeterSlot::default();
+        let stream = Monitored { stream, monitor: Monitor::new(meter.clone(), KeepAlive::USUAL) };
+        Ok(Accepted { stream, met: Met { caller: Caller { addr, tls }, guest, meter }, cut })
     }
 }
 
@@ -167,9 +172,9 @@ async fn cut(plain: CancellationToken, guest: Arc<Guest>) {
     }
 }
 
-async fn handshake(stream: TcpStream, keyring: &Keyring) -> Result<(Stream, TlsCaller), String> {
+async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Result<(Stream, TlsCaller), String> {
     let config = keyring.server_config().ok_or("this node has no certificate")?;
-    let greeted = timeout(GREETING_TIMEOUT, TlsAcceptor::from(config).accept(stream)).await;
+    let greeted = timeout(limit, TlsAcceptor::from(config).accept(stream)).await;
     let stream = greeted.map_err(|_| "the handshake took too long")?.map_err(|error| explain(&error))?;
     let connection = stream.get_ref().1;
     let exporter = connection

@@ -1,6 +1,6 @@
 //! Lets other nodes in. The only place: TLS, and whether a node may join, enter here.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_process::connection_limits::ConnectionLimits;
 use autoradio_proto::peer::{join_server::JoinServer, peer_server::PeerServer};
@@ -19,12 +19,9 @@ use super::{
 use crate::{
     gathered_writes::Gathered,
     membership::{join::JoinService, join_limits::JoinLimits},
-    peer::{Loads, MESSAGE_MAX_BYTES, envelope::CheckEnvelope},
+    peer::{Loads, MESSAGE_MAX_BYTES, envelope::CheckEnvelope, monitor::KeepAlive},
     raft::RaftHandle,
 };
-
-/// As on the calling side (`connect`).
-const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 /// Streams of one connection: a copy of each of 1,000 mounts, with room.
 const STREAMS_MAX: u32 = 4_096;
@@ -85,8 +82,8 @@ pub fn serve(
         let serve = |incoming: Incoming, streams: u32, (stream, connection): (u32, u32)| {
             let incoming = ReceiverStream::new(incoming).map(|accepted| accepted.map(Gathered::new));
             Server::builder()
-                .http2_keepalive_interval(Some(KEEP_ALIVE))
-                .http2_keepalive_timeout(Some(KEEP_ALIVE))
+                .http2_keepalive_interval(Some(KeepAlive::USUAL.interval))
+                .http2_keepalive_timeout(Some(KeepAlive::USUAL.timeout_max()))
                 .max_concurrent_streams(streams)
                 .initial_stream_window_size(stream)
                 .initial_connection_window_size(connection)

@@ -47,11 +47,12 @@ impl PeerService {
     fn let_in<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         let from = call_from(request)?;
         removed_member::refuse(&self.raft, from)?;
-        if let Some(met) = Met::of(request.extensions())
-            && !met.guest.stays()
-        {
-            // Where it has to go already, it calls again.
-            met.guest.stay();
+        if let Some(met) = Met::of(request.extensions()) {
+            met.meter.get_or_init(|| self.raft.peers().doors().meters.of(from));
+            if !met.guest.stays() {
+                // Where it has to go already, it calls again.
+                met.guest.stay();
+            }
         }
         Ok(from)
     }

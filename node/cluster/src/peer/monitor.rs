@@ -1,0 +1,115 @@
+//! Watches one connection between nodes from inside its reads and writes, so that it needs no task of its own. It counts lost
+//! packets for the link's meter, and closes the connection when the peer stops responding for longer than the round trip
+//! explains. The HTTP/2 library sends the pings, but its timeout is fixed before the round trip is known.
+
+use std::{
+    io,
+    pin::Pin,
+    sync::{Arc, OnceLock},
+    task::Context,
+    time::Duration,
+};
+
+use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_process::tcp_info::tcp_info;
+use tokio::{
+    net::TcpStream,
+    time::{Instant, Sleep, sleep},
+};
+
+use super::{link_meter::LinkMeter, socket};
+
+/// How often a connection that sends reads its TCP statistics.
+const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+
+/// When a connection is pinged, and when it is closed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeepAlive {
+    /// Time without received data before a ping.
+    pub(crate) interval: Duration,
+    /// Time for the response on a LAN.
+    timeout: Duration,
+}
+
+impl KeepAlive {
+    /// For all but control connections.
+    pub(crate) const USUAL: Self = Self { interval: Duration::from_secs(5), timeout: Duration::from_secs(5) };
+
+    /// For control connections. After an outage TCP retransmits ever more seldom, and a new connection is faster.
+    pub(crate) const CONTROL: Self = Self { interval: Duration::from_secs(1), timeout: Duration::from_secs(2) };
+
+    /// The timeout to give the HTTP/2 library on a monitored connection: that of the most distant peer.
+    pub(crate) fn timeout_max(self) -> Duration {
+        self.timeout_at(link::ROUND_TRIP_MAX)
+    }
+
+    fn timeout_at(self, round_trip: Duration) -> Duration {
+        link::timeout(self.timeout, round_trip, LOSSY_ROUND_TRIPS)
+    }
+}
+
+/// The meter of a connection's link. An accepted connection gets it with the first request, which names the peer.
+pub(crate) type MeterSlot = Arc<OnceLock<LinkMeter>>;
+
+/// The state of the monitoring of one connection.
+pub(crate) struct Monitor {
+    meter: MeterSlot,
+    keep_alive: KeepAlive,
+    round_trip: Duration,
+    next_sample: Instant,
+    /// Packets sent and lost that the meter already has.
+    counted: (u32, u32),
+    last_read: Instant,
+    /// Runs from the first write after `keep_alive.interval` without a read, which is the ping at the latest.
+    deadline: Option<Pin<Box<Sleep>>>,
+}
+
+impl Monitor {
+    pub(crate) fn new(meter: MeterSlot, keep_alive: KeepAlive) -> Self {
+        let (now, round_trip) = (Instant::now(), Duration::ZERO);
+        Self { meter, keep_alive, round_trip, next_sample: now, counted: (0, 0), last_read: now, deadline: None }
+    }
+
+    pub(super) fn received(&mut self) {
+        (self.last_read, self.deadline) = (Instant::now(), None);
+    }
+
+    /// Fails once the peer's response is overdue, and wakes the task at that time.
+    pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready()) {
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "the node did not respond to a keep-alive ping"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn before_write(&mut self, stream: &TcpStream, cx: &mut Context<'_>) -> io::Result<()> {
+        let now = Instant::now();
+        if now >= self.next_sample {
+            self.next_sample = now + SAMPLE_EVERY;
+            self.sample(stream)?;
+        }
+        if self.deadline.is_none() && now >= self.last_read + self.keep_alive.interval {
+            let deadline = self.deadline.insert(Box::pin(sleep(self.keep_alive.timeout_at(self.round_trip))));
+            // Registers the waker. Only a read may fail the connection: the response may be waiting to be read.
+            let _pending = deadline.as_mut().poll(cx);
+        }
+        Ok(())
+    }
+
+    fn sample(&mut self, stream: &TcpStream) -> io::Result<()> {
+        let Some(info) = tcp_info(stream) else { return Ok(()) };
+        let mut round_trip = Duration::from_micros(info.tcpi_min_rtt.min(info.tcpi_rtt).into());
+        if let Some(meter) = self.meter.get() {
+            // A retransmission that the peer reports as a duplicate was not a loss.
+            let lost = info.tcpi_total_retrans.saturating_sub(info.tcpi_dsack_dups).max(self.counted.1);
+            let (sent_before, lost_before) = std::mem::replace(&mut self.counted, (info.tcpi_data_segs_out, lost));
+            let sent = info.tcpi_data_segs_out.wrapping_sub(sent_before);
+            meter.record_packets(sent, lost - lost_before, Duration::from_micros(info.tcpi_rtt.into()));
+            round_trip = round_trip.max(meter.round_trip());
+        }
+        if std::mem::replace(&mut self.round_trip, round_trip).as_millis() != round_trip.as_millis() {
+            socket::set_round_trip(stream, round_trip)?;
+        }
+        Ok(())
+    }
+}
