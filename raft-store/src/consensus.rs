@@ -213,7 +213,7 @@ impl Consensus {
         let (full_peers, closing) = (FullPeers::default(), CancellationToken::new());
         let (waits, fate, end, votes) = (log.waits(), log.fate(), log.end(), Votes::default());
         let (outdated, is_upgraded_from_first_release) = (state.outdated.clone(), log.is_upgraded_from_first_release());
-        let quorum = Quorum::new(options, log.voted().map_err(|e| unusable(&options.dir, &e))?);
+        let quorum = Quorum::new(options, transport.clone(), log.voted().map_err(|e| unusable(&options.dir, &e))?);
         let network = Network {
             transport: transport.clone(),
             chosen: chosen.clone(),
@@ -263,7 +263,7 @@ impl Consensus {
         };
         let (pulse, stand) = (vitals.hold("the leader's pulse"), vitals.hold("the task that misses a leader"));
         tokio::spawn(pulse.around(consensus.clone().pulse(options.heartbeat)));
-        tokio::spawn(stand.around(consensus.clone().stand_when_missed(options.election, options.seed)));
+        tokio::spawn(stand.around(consensus.clone().stand_when_missed(options.seed)));
         Ok(consensus)
     }
 

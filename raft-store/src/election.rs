@@ -30,9 +30,12 @@ use crate::{
     network,
     quorum::Quorum,
     read_index::{read, stopped, within},
+    timeouts::STEP_ROUND_TRIPS,
     types::LogId,
     votes::ballot,
 };
+
+// The first four are for a LAN; each grows by `STEP_ROUND_TRIPS`.
 
 /// How long the others may take to say whether they would vote. It is asked again soon.
 const POLL_LIMIT: Duration = Duration::from_millis(250);
@@ -104,19 +107,19 @@ impl Candidacy {
     }
 
     /// This node votes for another: until that is written down, and a while longer, it does not stand itself.
-    fn vote(&self, quorum: &Quorum) -> Voting {
+    fn vote(&self, quorum: &Quorum, candidate: NodeId) -> Voting {
         self.turn().voting += 1;
-        Voting { candidacy: self.clone(), quorum: quorum.clone() }
+        Voting { candidacy: self.clone(), quorum: quorum.clone(), candidate }
     }
 
-    /// What is said to a claim, where no leader is heard.
-    fn judge(&self, mine: Claim, theirs: Claim, now: Moment) -> Opinion {
+    /// What is said to a claim, where no leader is heard. If it is a yes, this node does not stand before `waits_until`.
+    fn judge(&self, mine: Claim, theirs: Claim, waits_until: Moment) -> Opinion {
         let mut turn = self.turn();
         if mine.last > theirs.last || turn.asks && mine > theirs {
             return Opinion::Against;
         }
         turn.gave_way = turn.asks;
-        turn.after = now + ASKED_LIMIT;
+        turn.after = waits_until;
         Opinion::For
     }
 }
@@ -125,13 +128,14 @@ impl Candidacy {
 struct Voting {
     candidacy: Candidacy,
     quorum: Quorum,
+    candidate: NodeId,
 }
 
 impl Drop for Voting {
     fn drop(&mut self) {
-        let now = self.quorum.now();
+        let after = self.quorum.now() + self.quorum.timeouts.to(self.candidate, ELECTION_LIMIT, STEP_ROUND_TRIPS);
         let mut turn = self.candidacy.turn();
-        (turn.voting, turn.after) = (turn.voting - 1, now + ELECTION_LIMIT);
+        (turn.voting, turn.after) = (turn.voting - 1, after);
     }
 }
 
@@ -156,21 +160,28 @@ impl Consensus {
     }
 
     /// Stands for election whenever a leader is missed, until the consensus stops.
-    pub(crate) async fn stand_when_missed(self, election: (Duration, Duration), seed: Option<u64>) {
+    pub(crate) async fn stand_when_missed(self, seed: Option<u64>) {
         let mut dice = seed.map_or_else(fastrand::Rng::new, fastrand::Rng::with_seed);
         let mut between = move |(least, most): (Duration, Duration)| {
             let spread_ms = u64::try_from(most.saturating_sub(least).as_millis()).unwrap_or(u64::MAX);
             least + Duration::from_millis(dice.u64(0..=spread_ms))
         };
-        let (mut patience, mut retry) = (between(election), Moment::default());
+        let (lease, spread) = (self.quorum.timeouts.lease(), (Duration::ZERO, self.quorum.timeouts.spread()));
+        let (mut jitter, mut retry) = (between(spread), Moment::default());
         loop {
             let now = self.quorum.now();
-            let reluctance =
-                if self.candidacy.0.reluctant.load(Ordering::Relaxed) { election.1 } else { Duration::ZERO };
-            let silence_left = (patience + reluctance).saturating_sub(self.quorum.silent());
+            let reluctance = if self.candidacy.0.reluctant.load(Ordering::Relaxed) {
+                self.quorum.election_timeout() + spread.1
+            } else {
+                Duration::ZERO
+            };
+            let silence_left =
+                (self.quorum.election_timeout() + jitter + reluctance).saturating_sub(self.quorum.silent());
             let left = silence_left.max(retry.since(now)).max(self.candidacy.after(now).since(now));
             let wait = async { timeout(left, self.candidacy.0.wanted.notified()).await.is_ok() };
             let Some(is_wanted) = self.closing.run_until_cancelled(wait).await else { return };
+            // The leader, and with it the timeout, may have changed during the wait.
+            let patience = self.quorum.election_timeout() + jitter;
             let is_due = if is_wanted { self.quorum.misses_leader() } else { self.quorum.silent() >= patience };
             let now = self.quorum.now();
             // It may have voted for another since this wait began: who stood then would depose the leader that it had just elected.
@@ -181,7 +192,7 @@ impl Consensus {
                 |status: &RaftStatus| status.role != Role::Leader && status.voters.contains(&status.node_id);
             // Who cannot write down its own vote would only keep the others from standing.
             if self.outdated().is_some() || self.waits.hangs() || !self.with_status(may_stand) {
-                retry = self.quorum.now() + election.0 / 4;
+                retry = self.quorum.now() + lease / 4;
                 continue;
             }
             let Some(stood) = self.closing.run_until_cancelled(self.stand()).await else { return };
@@ -189,8 +200,8 @@ impl Consensus {
                 tracing::debug!(%error, "no election");
             }
             // One that fails is tried again after a time that differs from the others'.
-            let pause = if matches!(stood, Ok(true)) { election.0 } else { between((election.0 / 4, election.0)) };
-            (patience, retry) = (between(election), self.quorum.now() + pause);
+            let pause = if matches!(stood, Ok(true)) { lease } else { between((lease / 4, lease)) };
+            (jitter, retry) = (between(spread), self.quorum.now() + pause);
         }
     }
 
@@ -232,8 +243,9 @@ impl Consensus {
     pub(crate) async fn is_decided(&self, before: u64) -> bool {
         let over = self.wait_for_status(|now| now.term > before && (now.role == Role::Leader || now.leader.is_some()));
         let (mut over, began) = (pin!(over), self.quorum.now());
+        let limit = ELECTION_LIMIT + self.quorum.timeouts.longest_round_trip(&self.status()) * STEP_ROUND_TRIPS;
         loop {
-            if let Ok(ended) = timeout(ELECTION_LIMIT, over.as_mut()).await {
+            if let Ok(ended) = timeout(limit, over.as_mut()).await {
                 return ended.is_ok();
             }
             if self.quorum.now().since(began) > ELECTION_MAX || !self.is_being_voted().await {
@@ -259,8 +271,9 @@ impl Consensus {
         for node in nodes {
             let (transport, payload) = (self.transport.clone(), payload.clone());
             let addr = status.addresses.get(&node).cloned().unwrap_or_default();
+            let limit = self.quorum.timeouts.to(node, POLL_LIMIT, STEP_ROUND_TRIPS);
             asked.spawn(async move {
-                let answer = transport.call(node, addr, RpcKind::PreVote, payload, POLL_LIMIT).await.ok()?;
+                let answer = transport.call(node, addr, RpcKind::PreVote, payload, limit).await.ok()?;
                 Some((node, network::decode(&answer).ok()?))
             });
         }
@@ -285,9 +298,10 @@ impl Consensus {
     pub(crate) fn pre_vote(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let theirs: Claim = read(payload)?;
         let mine = self.claim();
+        let step = |base| self.quorum.timeouts.to(theirs.node, base, STEP_ROUND_TRIPS);
         let is_for = !(self.is_bound(theirs.node) || self.waits.hangs())
-            && self.candidacy.judge(mine, theirs, self.quorum.now()) == Opinion::For
-            && self.quorum.let_go(theirs.node, LET_GO_LIMIT);
+            && self.candidacy.judge(mine, theirs, self.quorum.now() + step(ASKED_LIMIT)) == Opinion::For
+            && self.quorum.let_go(theirs.node, step(LET_GO_LIMIT));
         let opinion = if is_for { Opinion::For } else { Opinion::Against };
         if mine.last > theirs.last && self.candidacy.turn().voting == 0 {
             // It would wait for a time of its own else, and the other ask in vain.
@@ -311,7 +325,7 @@ impl Consensus {
             let refused: Result<_, RaftError<NodeId>> = Ok(VoteResponse::new(vote, last, false));
             return network::encode(&refused).map_err(stopped);
         }
-        let _voting = self.candidacy.vote(&self.quorum);
+        let _voting = self.candidacy.vote(&self.quorum, candidate.1);
         // openraft has a lease of its own, which a vote that is not committed ends; whether the log is long enough it checks
         // again.
         within(network::CALL_LIMIT, self.adopt(request.vote)).await??;

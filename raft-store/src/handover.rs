@@ -27,6 +27,9 @@ use crate::{
     votes::Ballot,
 };
 
+/// Round trips that a handover takes: for the last write, the request to the successor, its election and its first append.
+const HANDOVER_ROUND_TRIPS: u32 = 5;
+
 /// Whether this node stands for election by its leader's wish.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Chosen(Arc<AtomicBool>);
@@ -58,14 +61,15 @@ impl Consensus {
     /// On the leader: hands leadership to `target`, or to the voter that has most of the log; who leads then.
     ///
     /// Proposals wait meanwhile, and are told who leads when it is over. An attempt that fails changes nothing, or ends in
-    /// an ordinary election.
+    /// an ordinary election. `limit` is for a LAN, and grows with the round trip.
     ///
     /// # Errors
     /// `NotLeader`; `Membership` where `target` is no other voter; `Timeout`.
     pub fn hand_over(&self, target: Option<NodeId>, limit: Duration) -> BoxFuture<'_, Result<NodeId, ConsensusError>> {
         Box::pin(async move {
-            let deadline = Instant::now() + limit;
             let status = self.status();
+            let limit = limit + self.quorum.timeouts.longest_round_trip(&status) * HANDOVER_ROUND_TRIPS;
+            let deadline = Instant::now() + limit;
             if status.role != Role::Leader {
                 return Err(ConsensusError::NotLeader { leader: status.leader });
             }

@@ -50,6 +50,7 @@ mod snapshot_fetch;
 mod state;
 mod status;
 mod threads;
+mod timeouts;
 mod transport;
 mod types;
 mod unsynced_appends;

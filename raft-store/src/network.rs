@@ -23,6 +23,7 @@ use crate::{
     disk_waits::DiskWaits,
     handover::Chosen,
     quorum::Quorum,
+    timeouts::RPC_ROUND_TRIPS,
     types::{LogId, Peer, TypeConfig},
     unsynced_appends::UnsyncedAppends,
     votes::{Votes, ballot},
@@ -152,6 +153,7 @@ impl Connection {
             RpcKind::Vote | RpcKind::HandedVote => VOTE_LIMIT,
             _ => answer_limit(payload.len()),
         };
+        let limit = self.quorum.timeouts.to(self.target, limit, RPC_ROUND_TRIPS);
         let call = self.transport.call(self.target, self.peer.addr.clone(), kind, payload, limit);
         let answer = self.closing.run_until_cancelled(call).await.ok_or_else(|| network("it is stopping".into()))?;
         let answer = answer.map_err(|error| match error {
@@ -252,33 +254,19 @@ mod tests {
     use openraft::CommittedLeaderId;
 
     use super::*;
-    use crate::{BoxFuture, Options};
-
-    struct Nowhere;
-
-    impl Transport for Nowhere {
-        fn call(
-            &self,
-            target: NodeId,
-            _: String,
-            _: RpcKind,
-            _: Bytes,
-            timeout: Duration,
-        ) -> BoxFuture<'_, Result<Bytes, TransportError>> {
-            Box::pin(async move { Err(TransportError::Timeout { target, timeout }) })
-        }
-    }
+    use crate::{Options, timeouts::Unanswered};
 
     #[tokio::test]
     async fn no_follower_hears_that_something_is_committed_before_it_is_on_the_leaders_disk() {
         let unsynced = UnsyncedAppends::default();
+        let transport = Arc::new(Unanswered(Duration::ZERO));
         let mut network = Network {
-            transport: Arc::new(Nowhere),
+            transport: transport.clone(),
             chosen: Chosen::default(),
             full_peers: FullPeers::default(),
             unsynced: unsynced.clone(),
             waits: DiskWaits::default(),
-            quorum: Quorum::new(&Options::new("".into()), None),
+            quorum: Quorum::new(&Options::new("".into()), transport, None),
             votes: Votes::default(),
             closing: CancellationToken::new(),
         };

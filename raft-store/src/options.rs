@@ -6,7 +6,7 @@ use autoradio_machine::Level;
 
 use crate::Clock;
 
-/// How the consensus runs. Times are for a LAN with fsyncing disks.
+/// How the consensus runs. Times are for a LAN with fsyncing disks; they grow with [`crate::Transport::round_trip`].
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Folder of log and snapshots; made if missing.
@@ -14,8 +14,8 @@ pub struct Options {
     /// How often a leader tells the others that it lives (default [`Options::HEARTBEAT`]).
     pub heartbeat: Duration,
     /// For how long no leader is heard before a voter stands for election: at least, and at most (default
-    /// [`Options::ELECTION`]). The first is the *lease*, within which a voter that hears a leader votes for nobody else; it
-    /// must be the same on all nodes.
+    /// [`Options::ELECTION`]). A voter that hears a leader votes for nobody else within the first. Nodes may differ,
+    /// as long as none has less than the default.
     pub election: (Duration, Duration),
     /// What leases are counted by (default [`Clock::Machine`]).
     pub clock: Clock,

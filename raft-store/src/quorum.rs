@@ -14,8 +14,9 @@ use std::{
 use autoradio_machine::NodeId;
 
 use crate::{
-    Options, RaftStatus, Role,
+    Options, RaftStatus, Role, Transport,
     clock::{Clock, Moment},
+    timeouts::Timeouts,
     votes::Ballot,
 };
 
@@ -26,8 +27,7 @@ const UNHEARD_ELECTIONS: u32 = 2;
 #[derive(Clone, Debug)]
 pub(crate) struct Quorum {
     clock: Clock,
-    lease: Duration,
-    unheard_max: Duration,
+    pub(crate) timeouts: Timeouts,
     known: Arc<Mutex<Known>>,
 }
 
@@ -60,13 +60,12 @@ struct Known {
 impl Quorum {
     /// A node that starts, and whom it voted for last. One that is new has promised nothing; another may have, a moment before it
     /// was stopped, and promises nothing to who came before its vote.
-    pub(crate) fn new(options: &Options, voted: Option<Ballot>) -> Self {
+    pub(crate) fn new(options: &Options, transport: Arc<dyn Transport>, voted: Option<Ballot>) -> Self {
         let heard = if voted.is_some() { options.clock.now() } else { Moment::default() };
         let bound = voted.unwrap_or_default();
         Self {
             clock: options.clock,
-            lease: options.election.0,
-            unheard_max: options.election.1 * UNHEARD_ELECTIONS,
+            timeouts: Timeouts::new(options, transport),
             known: Arc::new(Mutex::new(Known { heard, bound, ..Known::default() })),
         }
     }
@@ -79,14 +78,26 @@ impl Quorum {
         self.clock.now()
     }
 
-    /// For how long a voter that hears a leader votes for nobody else.
-    pub(crate) fn lease(&self) -> Duration {
-        self.lease
+    /// For how long this node votes for nobody else after it has heard its leader.
+    pub(crate) fn election_timeout(&self) -> Duration {
+        self.promise(&self.known())
     }
 
-    /// How long a leader may go unanswered before it is taken for lost.
-    pub(crate) fn unheard_max(&self) -> Duration {
-        self.unheard_max
+    /// A node that has heard no leader since it started waits only for the lease, so a cluster starts quickly with any timeout.
+    fn promise(&self, known: &Known) -> Duration {
+        if known.heard_of == Ballot::default() {
+            return self.timeouts.lease();
+        }
+        self.timeouts.election(self.timeouts.round_trip(known.heard_of.1))
+    }
+
+    /// How long a leader may go unanswered, or unheard, before it is taken for lost.
+    pub(crate) fn unheard_max(&self, status: &RaftStatus) -> Duration {
+        let round_trip = match status.role {
+            Role::Leader => self.timeouts.longest_round_trip(status),
+            _ => status.leader.map_or(Duration::ZERO, |leader| self.timeouts.round_trip(leader)),
+        };
+        (self.timeouts.election(round_trip) + self.timeouts.spread()) * UNHEARD_ELECTIONS
     }
 
     /// Notes whether a majority answers this leader.
@@ -139,10 +150,12 @@ impl Quorum {
     /// Whether there is a leader by this status: openraft's own goes on as such while nobody answers it, and its followers
     /// name one that they do not hear any more.
     pub(crate) fn hears_leader(&self, status: &RaftStatus) -> bool {
-        match status.role {
-            Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()) <= self.unheard_max,
-            _ => self.silent() <= self.unheard_max,
-        }
+        let age = match status.role {
+            Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
+            _ => self.silent(),
+        };
+        // This runs for every request, and the first comparison spares it the lookup of round trips.
+        age <= self.timeouts.configured().1 || age <= self.unheard_max(status)
     }
 
     /// How long ago this node stood for election: who has just been elected was not answered yet.
@@ -150,17 +163,23 @@ impl Quorum {
         self.now().since(self.known().voted_at)
     }
 
-    /// Whether this node leads, and a majority has promised it not long ago to vote for nobody else.
+    /// Whether this node leads, and a majority has probably not missed it yet.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
-        let is_handing_on = self.known().handing_on;
-        // Clocks need not run at quite the same rate.
-        !is_handing_on && self.majority_age(status).is_some_and(|age| age <= self.lease * 9 / 10)
+        // An answer is a round trip old when it arrives.
+        let round_trip = self.timeouts.longest_round_trip(status);
+        self.is_answered_within(status, self.timeouts.election(round_trip) + round_trip)
     }
 
     /// Whether this node leads at this moment, and nobody else can.
     pub(crate) fn is_sure(&self, status: &RaftStatus) -> bool {
         let is_released = self.known().released >= status.term;
-        !is_released && self.is_followed(status)
+        !is_released && self.is_answered_within(status, self.timeouts.lease())
+    }
+
+    fn is_answered_within(&self, status: &RaftStatus, time: Duration) -> bool {
+        let is_handing_on = self.known().handing_on;
+        // Clocks need not run at quite the same rate.
+        !is_handing_on && self.majority_age(status).is_some_and(|age| age <= time * 9 / 10)
     }
 
     /// This node releases voters from their promise. Whom it chose may still be voted for when it has given up and leads on: promises
@@ -194,7 +213,7 @@ impl Quorum {
     pub(crate) fn let_go(&self, candidate: NodeId, limit: Duration) -> bool {
         let now = self.now();
         let mut known = self.known();
-        let may = !known.is_promised(candidate, now, self.lease);
+        let may = !known.is_promised(candidate, now, self.promise(&known));
         if may {
             known.let_go = now + limit;
         }
@@ -208,7 +227,8 @@ impl Quorum {
 
     /// Whether this node has promised a leader not to vote for this one yet.
     pub(crate) fn is_promised(&self, candidate: NodeId) -> bool {
-        self.known().is_promised(candidate, self.now(), self.lease)
+        let (now, known) = (self.now(), self.known());
+        known.is_promised(candidate, now, self.promise(&known))
     }
 
     /// Whether this node's last vote was for itself in this term, and it has heard of nobody later.
@@ -221,9 +241,9 @@ impl Quorum {
         self.now().since(self.known().heard)
     }
 
-    /// Whether a leader is missed: its lease is over.
+    /// Whether a leader is missed: the election timeout is over.
     pub(crate) fn misses_leader(&self) -> bool {
-        self.silent() > self.lease
+        self.silent() > self.election_timeout()
     }
 
     /// Whether this node may vote for this one, itself or another: not while it hears a leader, unless that one chose
@@ -231,7 +251,7 @@ impl Quorum {
     pub(crate) fn may_vote(&self, candidate: Ballot, is_chosen: bool) -> bool {
         let now = self.now();
         let mut known = self.known();
-        let may = is_chosen || !known.is_promised(candidate.1, now, self.lease);
+        let may = is_chosen || !known.is_promised(candidate.1, now, self.promise(&known));
         if may {
             (known.bound, known.voted_at) = (candidate.max(known.bound), now);
         }

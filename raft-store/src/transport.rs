@@ -62,4 +62,9 @@ pub trait Transport: Send + Sync + 'static {
         payload: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Bytes, TransportError>>;
+
+    /// The measured round-trip time to `target`, which lengthens the timeouts; zero if it is not known. It must be bounded.
+    fn round_trip(&self, _target: NodeId) -> Duration {
+        Duration::ZERO
+    }
 }

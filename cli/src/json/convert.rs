@@ -54,6 +54,11 @@ impl From<wire::NodeInfo> for Node {
             heard_ms: it.heard_ms,
             url: it.url,
             unreached_by: it.unreached_by,
+            rtt_ms: it.rtt_ms,
+            loss_ppm: it.loss_ppm,
+            replication_lag_ms: it.replication_lag_ms,
+            log_lag_entries: it.log_lag_entries,
+            link_problems: it.link_problems,
         }
     }
 }

@@ -82,6 +82,16 @@ pub(crate) struct Node {
     url: String,
     /// Names of the nodes that do not reach its port for other nodes.
     unreached_by: Vec<String>,
+    /// Round-trip time between it and the node that responded.
+    rtt_ms: Option<u32>,
+    /// Packets lost per million between the two, in the worse direction.
+    loss_ppm: Option<u32>,
+    /// How far its slowest copy of a mount is behind.
+    replication_lag_ms: Option<u32>,
+    /// How many Raft log entries fewer than the most advanced node it has applied.
+    log_lag_entries: Option<u64>,
+    /// The links to it that cannot carry their streams.
+    link_problems: Vec<String>,
 }
 
 /// A mount.

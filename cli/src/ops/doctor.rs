@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use autoradio_proto::admin::{DoctorRequest, FindingInfo};
+use autoradio_proto::admin::{DoctorReply, DoctorRequest, FindingInfo, LinkInfo};
 use serde_json::json;
 
 use super::Ops;
@@ -18,10 +18,19 @@ impl Session {
         let _progress = progress::waiting("examining all nodes");
         let request = DoctorRequest { resolver: resolver.map(|ip| ip.to_string()).unwrap_or_default() };
         let ask = async |mut ops: Ops| ops.doctor(request).await;
-        let findings = self.ask_ops("doctor", Effect::Reads, ask).await?.findings;
+        let DoctorReply { findings, links } = self.ask_ops("doctor", Effect::Reads, ask).await?;
         let one =
             |it: &FindingInfo| json!({"topic": it.topic, "severity": it.severity, "text": it.text, "cure": it.cure});
-        let all = || json!({"findings": findings.iter().map(one).collect::<Vec<_>>()});
+        let link = |it: &LinkInfo| {
+            json!({
+                "from": it.from, "to": it.to, "rtt_ms": it.rtt_ms, "loss_ppm": it.loss_ppm, "uses_bbr": it.uses_bbr,
+                "replication_lag_ms": it.replication_lag_ms,
+            })
+        };
+        let all = || {
+            let links: Vec<_> = links.iter().map(link).collect();
+            json!({"findings": findings.iter().map(one).collect::<Vec<_>>(), "links": links})
+        };
         let exit = if findings.iter().any(|it| it.severity == "problem") { Exit::Degraded } else { Exit::Ok };
         Ok(Outcome { exit, ..self.done(|| render::findings(&findings, self.look), all) })
     }

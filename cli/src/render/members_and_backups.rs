@@ -31,6 +31,7 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
         vec![node.name.clone(), node.id.clone(), node.role.clone(), state(node), urls, node.version.clone()]
     };
     let mut out = table(look, &columns, reply.nodes.iter().map(row).collect());
+    out += &super::links::links(&reply.nodes, look);
     out += &format!("\n{}\n", look.wrap(&super::status::survival(reply), 0));
     for line in transcoders(&reply.nodes) {
         out += &format!("{}\n", look.wrap(&line, 0));

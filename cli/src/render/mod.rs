@@ -3,6 +3,7 @@
 mod cluster_settings;
 mod dj;
 mod files;
+mod links;
 mod members_and_backups;
 mod mount;
 mod ops;

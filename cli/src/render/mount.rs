@@ -11,12 +11,7 @@ use super::{
     table::{Column, pairs, table},
     units::{count, kbit},
 };
-use crate::{
-    duration,
-    json::playlist_urls,
-    on_air::playing_of,
-    sanitize,
-};
+use crate::{duration, json::playlist_urls, on_air::playing_of, sanitize};
 
 /// All mounts, and a sentence for each that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {

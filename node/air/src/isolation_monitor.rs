@@ -25,7 +25,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             majority_seen = now;
             wanted_since.clear();
         }
-        let is_isolated = now.saturating_sub(majority_seen) >= ISOLATED_AFTER;
+        let is_isolated = now.saturating_sub(majority_seen) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
         ctx.on_air.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
     }
 }

@@ -1,6 +1,7 @@
 //! `radioctl doctor`: from what the nodes measured to findings, each with its cure.
 
 mod delegation;
+mod links;
 mod machine;
 mod ports;
 #[cfg(test)]
@@ -119,6 +120,7 @@ pub fn diagnose(
         findings.push(Finding::problem("cluster", text, cure));
     }
     findings.extend(delegation::judge(view, delegation));
+    findings.extend(links::judge(view));
     findings.extend(ports::judge(view, nodes));
     findings.extend(machine::judge(view, nodes));
     findings

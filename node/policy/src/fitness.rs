@@ -4,7 +4,8 @@ use autoradio_machine::{Member, NodeId};
 
 use crate::{ClusterView, Load, own_address::is_behind_nat};
 
-/// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost.
+/// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost. Like
+/// the next limit it is for a LAN, and grows by [`crate::link::Link::grace_ms`].
 pub const HEARD_LIMIT_MS: u64 = 3_000;
 /// A node that was not heard for so long has missed a report. With the half second that a view may be old, its death shows within two.
 const PROMPT_LIMIT_MS: u64 = 1_400;
@@ -47,7 +48,7 @@ pub enum Unfit {
 pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     let member = view.catalog.members.get(&node).ok_or(Unfit::Unknown)?;
     let heard = view.loads.get(&node).ok_or(Unfit::Silent(None))?;
-    if heard.age_ms >= HEARD_LIMIT_MS {
+    if !heard.is_within(HEARD_LIMIT_MS, view.me) {
         return Err(Unfit::Silent(Some(heard.age_ms)));
     }
     if !heard.load.ready {
@@ -74,13 +75,13 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
 /// Whether the node was heard of lately, fit or not.
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
-    view.loads.get(&node).is_some_and(|heard| heard.age_ms < HEARD_LIMIT_MS)
+    view.loads.get(&node).is_some_and(|heard| heard.is_within(HEARD_LIMIT_MS, view.me))
 }
 
 /// Whether the node's last report came on time. For what is cheap to be wrong about, and dear to be late with.
 #[must_use]
 pub fn is_prompt(view: &ClusterView, node: NodeId) -> bool {
-    view.loads.get(&node).is_some_and(|heard| heard.age_ms < PROMPT_LIMIT_MS)
+    view.loads.get(&node).is_some_and(|heard| heard.is_within(PROMPT_LIMIT_MS, view.me))
 }
 
 /// Listeners as per cent of `--max-clients`; 0 where there is no bound.
@@ -116,6 +117,17 @@ pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeI
 mod tests {
     use super::*;
     use crate::example::Example;
+
+    #[test]
+    fn retransmitted_reports_of_a_distant_node_are_not_late() {
+        let mut it = Example::nodes(2);
+        it.load(2).links.insert(1, crate::link::Link { rtt_ms: 150, loss_ppm: 30_000, uses_bbr: false });
+        for (age_ms, prompt, alive) in [(2_200, true, true), (3_600, false, true), (4_200, false, false)] {
+            it.heard(2).age_ms = age_ms;
+            assert_eq!((is_prompt(&it.view, 2), is_alive(&it.view, 2)), (prompt, alive), "{age_ms}");
+            assert_eq!(fitness(&it.view, 2).is_ok(), alive);
+        }
+    }
 
     #[test]
     fn each_reason() {

@@ -7,13 +7,12 @@ use autoradio_text::redact;
 use serde::Serialize;
 
 use crate::{
-    ClusterView, MountLoad, clocks, dns,
+    ClusterView, clocks, dns,
     fitness::{Unfit, fitness, is_alive},
-    followers::FOLLOWERS,
     host::node_host,
     isolation,
     label::{node_label, node_labels},
-    log_holders::{Held, Logs},
+    link,
     membership::{Survival, survives},
     reach, transcode,
 };
@@ -92,7 +91,7 @@ pub fn health(view: &ClusterView) -> Health {
     for id in view.catalog.members.keys() {
         node_problems(view, *id, &mut problems);
     }
-    mount_problems(view, &mut problems);
+    problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
     problems.extend(transcode::problems(view));
     let word = match (view.quorum, problems.is_empty()) {
         (false, _) => HealthWord::Unavailable,
@@ -161,7 +160,8 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
             "{who} gets no listeners: {reason}. Give it the one that they reach it by: --public-ip."
         )),
         Err(Unfit::Starved) => problems.extend(view.loads.get(&id).map(|heard| {
-            format!("{who} turns listeners away: {}. It recovers by itself.", isolation::reason(&heard.load.starved))
+            let reason = isolation::reason(&heard.load.starved);
+            format!("{who} cannot serve some mounts: {reason}. It still serves the others, and recovers by itself.")
         })),
         Err(Unfit::Drained | Unfit::Unknown) | Ok(()) => {}
     }
@@ -207,29 +207,6 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
     }
 }
 
-/// A live mount that could not outlive its origin.
-fn mount_problems(view: &ClusterView, problems: &mut Vec<String>) {
-    let logs = Logs::of(view);
-    let alive: BTreeSet<NodeId> = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id)).collect();
-    for (mount, claim) in view.catalog.origins.iter() {
-        let origin = claim.origin.node;
-        let could = (alive.len() - usize::from(alive.contains(&origin))).min(FOLLOWERS);
-        let Some(sent) = logs.on(mount, origin).filter(|log| log.live) else { continue };
-        // A source that has just ended is not live everywhere at once: who has all of it has a copy.
-        let has_all = |log: &MountLoad| log.live || log.seq >= sent.seq;
-        let is_copy =
-            |(id, log): &&Held<'_>| *id != origin && alive.contains(id) && log.epoch >= claim.epoch && has_all(log);
-        let followers = logs.of_mount(mount).iter().filter(is_copy).count();
-        if followers < could {
-            problems.push(format!(
-                "{mount} is copied to {followers} of {could} nodes besides {}. A new copy takes seconds; where it does not \
-                 come, nodes do not reach one another (port 2380).",
-                node_label(view, origin)
-            ));
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
@@ -269,8 +246,17 @@ mod tests {
         Icecast on host3 is not running: crashed, again in 8 s. The node's own port serves all the same.
         host4 is not ready: it is starting, catching up or stopping.
         host5 is a member, but this node has not heard it since it started. Start autoradio-node there, or remove it.
-        /a is copied to 1 of 2 nodes besides host1. A new copy takes seconds; where it does not come, nodes do not reach one another (port 2380).
+        host4 has no current copy of /a from host1. A new copy takes seconds; if this lasts, check the bandwidth and CPU load of both nodes.
         "##);
+    }
+
+    #[test]
+    fn an_isolated_node_names_the_only_mounts_that_it_cannot_serve() {
+        let mut it = Example::nodes(2);
+        it.load(1).starved = vec![crate::example::name("/a")];
+        let expected = "host1 cannot serve some mounts: it has no majority, and no audio for /a. It still serves the others, \
+                        and recovers by itself.";
+        assert_eq!(health(&it.view).problems, [expected]);
     }
 
     /// After a reboot of all, the first that was asked advised to remove the others.

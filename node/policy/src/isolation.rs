@@ -13,7 +13,7 @@ use crate::{
     sender_messages::may_be_cut_off,
 };
 
-/// A node is isolated after this long without a leader. An election takes less than a second.
+/// A node is isolated after this long without a leader on a LAN, where an election takes less than a second.
 pub const ISOLATED_AFTER: Duration = Duration::from_secs(3);
 /// Long enough for an encoder to reconnect or a fallback to start. Players' buffers are empty by then.
 pub const STARVED_AFTER: Duration = Duration::from_secs(6);

@@ -1,13 +1,20 @@
 //! The network path between two nodes: its round-trip time and packet loss, and the timeouts that follow from them.
 
 mod estimator;
+mod peer_status;
+mod problems;
 
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
 use serde::{Deserialize, Serialize};
 
-pub use self::estimator::Estimator;
+pub(crate) use self::problems::{ALLOW_BBR, LOSSY_PPM};
+pub use self::{
+    estimator::Estimator,
+    peer_status::{PeerStatus, peer_status},
+    problems::{Problem, problems},
+};
 use crate::ClusterView;
 
 /// The longest round trip that timeouts adapt to. A geostationary satellite link takes 0.6 s, and a congested link must not
@@ -20,6 +27,11 @@ pub const REQUEST_ROUND_TRIPS: u32 = 3;
 /// The same when TCP has to retransmit the same packet three times, doubling its wait each time. Use it where a timeout has
 /// lasting effects, such as closing a connection.
 pub const LOSSY_ROUND_TRIPS: u32 = 8;
+
+/// Round trips by which a load report may be late: TCP's first two retransmissions of it take three.
+const REPORT_ROUND_TRIPS: u32 = 4;
+/// On a link with loss it may be later still: Linux adds 200 ms to the first retransmission timeout, and 400 ms to the second.
+const RETRANSMISSION_FLOOR_MS: u64 = 600;
 
 /// What a node has measured of its path to a peer. It changes only when the path changes materially.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +51,23 @@ impl Link {
     pub fn round_trip(&self) -> Duration {
         Duration::from_millis(self.rtt_ms.into())
     }
+
+    /// How much longer than on a LAN a load report over this link may be missing before that means anything.
+    #[must_use]
+    pub fn grace_ms(&self) -> u64 {
+        timeout_ms(if self.loss_ppm > 0 { RETRANSMISSION_FLOOR_MS } else { 0 }, self.round_trip(), REPORT_ROUND_TRIPS)
+    }
+}
+
+/// A link's figures, for a sentence.
+pub(crate) fn describe(link: Link) -> String {
+    format!("round trip {} ms, {:.1} % loss", link.rtt_ms, f64::from(link.loss_ppm) / 1e4)
+}
+
+/// The [`Link::grace_ms`] of the reports that `node` sends to this node.
+#[must_use]
+pub fn grace_ms(view: &ClusterView, node: NodeId) -> u64 {
+    reported(view, node, view.me).map_or(0, |link| link.grace_ms())
 }
 
 /// A timeout that is `base` on a LAN and leaves time for `round_trips` round trips elsewhere.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterView,
     fitness::{HEARD_LIMIT_MS, is_alive},
+    link::grace_ms,
 };
 
 mod blocked_ports;
@@ -71,7 +72,7 @@ enum Way {
 
 /// What a node told, unless that is long ago.
 fn told(view: &ClusterView, node: NodeId) -> Option<&Told> {
-    view.told.get(&node).filter(|told| told.age_ms < HEARD_LIMIT_MS)
+    view.told.get(&node).filter(|told| told.age_ms < HEARD_LIMIT_MS + grace_ms(view, node))
 }
 
 fn way(view: &ClusterView, from: NodeId, to: NodeId) -> Way {
@@ -80,7 +81,7 @@ fn way(view: &ClusterView, from: NodeId, to: NodeId) -> Way {
         return Way::Closed(unreached.clone());
     }
     // This node need not be told that it is not called.
-    if to == view.me && from != view.me && told.silent_ms >= REPORTS_MISSED_MS {
+    if to == view.me && from != view.me && told.silent_ms >= REPORTS_MISSED_MS + grace_ms(view, from) {
         return Way::Closed(Unreached { for_ms: told.silent_ms, ..Unreached::default() });
     }
     Way::Open

@@ -1,10 +1,12 @@
 //! Whether a new source may take a mount that another claim holds.
 
+use std::time::Duration;
+
 use autoradio_machine::{
     Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
 };
 
-use crate::{ClusterView, fallback::is_heard, fitness::is_alive};
+use crate::{ClusterView, fallback::is_heard, fitness::is_alive, link};
 
 /// A holder that says nothing for so long is overtaken: a hiccup of a machine must not cost a living source its mount.
 pub const HOLDER_SILENT_MS: u64 = 3_000;
@@ -49,6 +51,15 @@ pub enum HolderAnswer {
     },
     /// Its machine says that nobody listens there any more: the node has ended.
     Ended,
+}
+
+impl HolderAnswer {
+    /// The same without the time that the network may take for a request, to be compared with the limits of a LAN.
+    #[must_use]
+    pub fn net_of(self, round_trip: Duration) -> Self {
+        let Self::NoAnswer { asked_ms } = self else { return self };
+        Self::NoAnswer { asked_ms: asked_ms.saturating_sub(link::timeout_ms(0, round_trip, link::REQUEST_ROUND_TRIPS)) }
+    }
 }
 
 /// Whether a newcomer may be the source that holds the mount, back after its line broke: its own dead connection is in its way
@@ -115,7 +126,8 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 /// receive its frames.
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
-    let is_long_gone = view.loads.get(&claim.origin.node).is_none_or(|heard| heard.age_ms >= 2 * HOLDER_SILENT_MS);
+    let is_long_gone =
+        view.loads.get(&claim.origin.node).is_none_or(|heard| !heard.is_within(2 * HOLDER_SILENT_MS, view.me));
     is_long_gone && is_heard(view, mount, claim.epoch)
 }
 

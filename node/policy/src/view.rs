@@ -65,6 +65,20 @@ pub struct Heard {
     pub load: Arc<Load>,
 }
 
+impl Heard {
+    /// The report's age at the node `me`, less the delay that the link explains. Compare it with the limits of a LAN.
+    #[must_use]
+    pub fn net_age_ms(&self, me: NodeId) -> u64 {
+        self.age_ms.saturating_sub(self.load.links.get(&me).map_or(0, Link::grace_ms))
+    }
+
+    /// Whether [`Heard::net_age_ms`] is below `limit_ms`. It runs for each node in each DNS query, and rarely needs the link.
+    #[must_use]
+    pub fn is_within(&self, limit_ms: u64, me: NodeId) -> bool {
+        self.age_ms < limit_ms || self.net_age_ms(me) < limit_ms
+    }
+}
+
 /// What a node says of itself once a second. Never goes through the log. Versions meet here: fields may be added, and who does
 /// not know one passes over it; what an earlier version does not say has its default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

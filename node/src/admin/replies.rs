@@ -9,6 +9,7 @@ use autoradio_policy::{
     fitness::is_alive,
     health::{health, without_majority},
     label::node_label,
+    link::{self, peer_status},
     log_holders::{Held, Logs},
     playing::{Playing, playing},
     reach::{Closed, closed},
@@ -21,13 +22,14 @@ use super::settings;
 /// The whole cluster.
 pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     let (health, closed) = (health(view), closed(view));
+    let link_problems = link::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
     // The store has them by id, which means nothing to people.
     members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
     StatusReply {
         cluster_id: hex_id(cluster_id),
         domain: view.settings.domain.clone(),
-        nodes: members.into_iter().map(|member| node(view, &closed, member)).collect(),
+        nodes: members.into_iter().map(|member| node(view, &closed, &link_problems, member)).collect(),
         mounts: mounts(view),
         health: health.word.to_string(),
         quorum: view.quorum,
@@ -46,7 +48,7 @@ pub(super) fn mounts(view: &ClusterView) -> Vec<MountInfo> {
     view.catalog.mounts.iter().map(|(name, mount)| self::mount(view, &logs, name, mount)).collect()
 }
 
-fn node(view: &ClusterView, closed: &[Closed], member: &Member) -> NodeInfo {
+fn node(view: &ClusterView, closed: &[Closed], link_problems: &[link::Problem], member: &Member) -> NodeInfo {
     let heard = view.loads.get(&member.id);
     let load = heard.map(|heard| heard.load.clone()).unwrap_or_default();
     let state = match (is_alive(view, member.id), member.drained) {
@@ -63,6 +65,8 @@ fn node(view: &ClusterView, closed: &[Closed], member: &Member) -> NodeInfo {
     } else {
         "learner"
     };
+    let peer = peer_status(view, member.id);
+    let link = peer.and_then(|peer| peer.link);
     NodeInfo {
         id: hex_id(member.id),
         name: node_label(view, member.id),
@@ -83,6 +87,11 @@ fn node(view: &ClusterView, closed: &[Closed], member: &Member) -> NodeInfo {
         heard_ms: heard.map(|heard| heard.age_ms),
         url: base_url(member),
         unreached_by: unreached_by(view, closed, member.id),
+        rtt_ms: link.map(|link| link.rtt_ms),
+        loss_ppm: link.map(|link| link.loss_ppm),
+        replication_lag_ms: peer.map(|peer| peer.replication_lag_ms),
+        log_lag_entries: peer.map(|peer| peer.log_lag_entries),
+        link_problems: link_problems.iter().filter(|it| it.node == member.id).map(|it| it.text.clone()).collect(),
     }
 }
 

@@ -166,6 +166,12 @@ pub struct Options {
     /// Tells clusters with the same list apart.
     #[arg(long, default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
+    /// Milliseconds between the leader's heartbeats [default: 100].
+    #[arg(long, value_name = "MILLISECONDS")]
+    pub heartbeat_interval: Option<u32>,
+    /// Milliseconds without a heartbeat before an election, at least; 500 to 50000 [default: 500 plus two round trips].
+    #[arg(long, value_name = "MILLISECONDS")]
+    pub election_timeout: Option<u32>,
     /// Seconds after which a token of etcd's auth ends that was not used.
     #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
     pub auth_token_ttl: u32,

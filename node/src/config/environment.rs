@@ -8,8 +8,10 @@ use clap::CommandFactory;
 use super::args::Cli;
 
 /// etcd's own options, which are also read as `ETCD_*`.
-const ETCD: [&str; 17] = [
+const ETCD: [&str; 19] = [
     "auth-token-ttl",
+    "heartbeat-interval",
+    "election-timeout",
     "name",
     "data-dir",
     "listen-peer-urls",

@@ -8,7 +8,7 @@ use super::{
     Config, EnvironmentFiles, Facts,
     args::{Cli, CliCommand},
     environment::takes_options,
-    resolve, toml_file, with_environment,
+    raft_timing, resolve, toml_file, with_environment,
 };
 
 /// Names another file than [`FILE`].
@@ -45,12 +45,15 @@ impl Layers {
         // The folder that /etc/default/etcd names is etcd's own, and closed to a service that was given one.
         let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
         // A variable that is set to nothing says “none”, whatever these files say.
-        let words = with_environment(typed, |name| variable(name).or(files.get(name).filter(|_| !is_foreign(name))));
+        let lookup = |name: &str| variable(name).or(files.get(name).filter(|_| !is_foreign(name)));
+        let timing_complaint = raft_timing::etcd_complaint(lookup);
+        let is_ignored = |name: &str| timing_complaint.is_some() && raft_timing::ETCD_VARIABLES.contains(&name);
+        let words = with_environment(typed, |name| lookup(name).filter(|_| !is_ignored(name)));
         let file = toml_file::read(Path::new(variable(OVERRIDE).as_deref().unwrap_or(FILE)))?;
         Ok(Self {
             words: with_environment(words, |name| file.get(name).cloned()),
             typed: count,
-            complaints: files.complaints,
+            complaints: files.complaints.into_iter().chain(timing_complaint).collect(),
         })
     }
 
@@ -77,6 +80,24 @@ pub fn read_again() -> Result<Config, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn etcds_timing_variables_apply_and_invalid_ones_only_warn() {
+        let dir = tempfile::tempdir().unwrap();
+        let layers = |heartbeat: &str, election: &str| {
+            let variable = |name: &str| match name {
+                OVERRIDE | "AUTORADIO_ENVIRONMENT_FILES" => Some(dir.path().join("none").display().to_string()),
+                "ETCD_HEARTBEAT_INTERVAL" => Some(heartbeat.to_owned()),
+                "ETCD_ELECTION_TIMEOUT" => Some(election.to_owned()),
+                _ => None,
+            };
+            Layers::of(vec!["x".into(), "run".into()], variable).unwrap()
+        };
+        assert_eq!(layers("250", "2500").words[2..], ["--heartbeat-interval=250", "--election-timeout=2500"]);
+        for invalid in [layers("250", "1000"), layers("100", "1s"), layers("0", "")] {
+            assert_eq!((invalid.words.len(), invalid.complaints.len()), (2, 1), "{invalid:?}");
+        }
+    }
 
     #[test]
     fn flags_beat_the_environment_and_that_the_file() {

@@ -12,6 +12,7 @@ mod host_name;
 mod https;
 mod initial_cluster;
 mod layers;
+mod raft_timing;
 mod reporting;
 mod resolve;
 mod retention;
@@ -113,9 +114,9 @@ pub struct Config {
     pub bwlimit_mbit_per_s: u32,
     /// What the node found out by itself.
     pub detected: Detected,
-    /// The leader's heartbeat (200 ms).
+    /// The interval of the leader's heartbeat (100 ms).
     pub heartbeat: Duration,
-    /// Election timeout, least and most (600 to 1,000 ms).
+    /// Election timeout, least and most, on a LAN (500 to 800 ms).
     pub election: (Duration, Duration),
     /// The newest feature level that this node follows: what its version knows, unless a test says otherwise.
     pub level: Level,

@@ -44,7 +44,8 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
     refuse_what_is_not_there(options)?;
     let (public_ips, address_note) = public_ips(options, facts);
     let (listeners, bandwidth) = (facts.capacity.clients(options), facts.capacity.bandwidth(options));
-    let notes = [address_note, bandwidth.note, listeners.note].into_iter().flatten().collect();
+    let timing = super::raft_timing::resolve(options.heartbeat_interval, options.election_timeout)?;
+    let notes = [address_note, bandwidth.note, listeners.note, timing.note].into_iter().flatten().collect();
     let peer_ip = options.peer_ip.or(public_ips.first().copied()).unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
     let peer_listen = peer_listen(options, facts)?;
     let peer_port = peer_listen.first().map_or(2380, SocketAddr::port);
@@ -88,8 +89,8 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         places,
         bwlimit_mbit_per_s: bandwidth.value,
         detected: Detected { device: facts.capacity.device.clone(), notes },
-        heartbeat: autoradio_store::Options::HEARTBEAT,
-        election: autoradio_store::Options::ELECTION,
+        heartbeat: timing.heartbeat,
+        election: timing.election,
         level: autoradio_machine::Level::KNOWN,
         keeping: super::retention::resolve(&options.keeping)?,
         reporting: options.reporting.clone(),

@@ -30,7 +30,11 @@ pub(super) async fn watch(context: Context, birth: Founding) {
         }
         for other in &others {
             let Ok(mut client) = context.peers.client_on(other.id, Lane::Control) else { continue };
-            let answer = timeout(ANSWER_LIMIT, client.read_index(ReadIndexRequest { timeout_ms: 0 })).await;
+            let answer = timeout(
+                context.peers.request_timeout(other.id, ANSWER_LIMIT),
+                client.read_index(ReadIndexRequest { timeout_ms: 0 }),
+            )
+            .await;
             if let Ok(Err(status)) = answer
                 && status.message().starts_with(CLUSTER_ID_MISMATCH)
             {

@@ -8,6 +8,7 @@ use autoradio_cluster::raft::RaftHandle;
 use autoradio_policy::{
     ClusterView, fitness,
     health::{DNS_SERVING, health},
+    link::peer_status,
     log_holders::Logs,
     playing::{Kind, of_active_mounts},
 };
@@ -68,6 +69,7 @@ impl ByLabel {
         let write = move || {
             let text = exposition(|registry| {
                 nodes(registry, &view);
+                links(registry, &view);
                 mounts(registry, &view);
                 logs(registry, &view, &on_air);
                 playing(registry, &view);
@@ -121,6 +123,21 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
     registry.register("node_reached", "Whether this node reaches another's port for nodes", reached);
     registry.register("node_listeners", "Listeners of a node, as this node heard", listeners);
     registry.register("node_sent_bytes_per_second", "What a node sends to listeners", sent);
+}
+
+fn links(registry: &mut Registry, view: &ClusterView) {
+    let (round_trip, loss, lag) = (ByName::default(), ByName::default(), ByName::default());
+    for member in view.catalog.members.values() {
+        let (Some(peer), label) = (peer_status(view, member.id), vec![("node", member.name.clone())]) else { continue };
+        lag.get_or_create(&label).set(peer.replication_lag_ms.into());
+        if let Some(link) = peer.link {
+            round_trip.get_or_create(&label).set(link.rtt_ms.into());
+            loss.get_or_create(&label).set(link.loss_ppm.into());
+        }
+    }
+    registry.register("node_round_trip_milliseconds", "Round-trip time between this node and another", round_trip);
+    registry.register("node_packet_loss_ppm", "Packets lost per million between this node and another", loss);
+    registry.register("node_replication_lag_milliseconds", "How far a node's slowest copy of a mount is behind", lag);
 }
 
 fn mounts(registry: &mut Registry, view: &ClusterView) {

@@ -1,16 +1,21 @@
 use tokio::time::{Instant, advance};
 
 use super::*;
+use crate::timeouts::Unanswered;
 
 const LEASE: Duration = Duration::from_millis(500);
 
 fn quorum() -> Quorum {
+    quorum_at(Duration::ZERO, LEASE)
+}
+
+fn quorum_at(round_trip: Duration, election: Duration) -> Quorum {
     let options = Options {
-        election: (LEASE, Duration::from_millis(800)),
+        election: (election, election + Duration::from_millis(300)),
         clock: Clock::Tokio(Instant::now()),
         ..Options::new("".into())
     };
-    Quorum::new(&options, Some((2, 9)))
+    Quorum::new(&options, Arc::new(Unanswered(round_trip)), Some((2, 9)))
 }
 
 fn leader(voter_sets: Vec<Vec<NodeId>>) -> RaftStatus {
@@ -141,4 +146,23 @@ async fn of_two_in_one_term_the_later_one_is_heard() {
     assert!(quorum.may_vote((4, 2), false));
     assert!(!quorum.hear((4, 1)) && quorum.hear((4, 2)));
     assert!(!quorum.hear((3, 3)) && quorum.hear((5, 1)) && !quorum.hear((4, 2)));
+}
+
+/// Other nodes may have measured or configured less, and a voter that restarts forgets what it measured.
+#[tokio::test(start_paused = true)]
+async fn distance_and_configuration_lengthen_promises_but_not_the_lease() {
+    for (rtt_ms, configured_ms, timeout_ms) in [(400, 500, 1_300), (0, 2_000, 2_000), (400, 1_000, 1_300)] {
+        let at = || quorum_at(Duration::from_millis(rtt_ms), Duration::from_millis(configured_ms));
+        let (voter, leading) = (at(), at());
+        let status = RaftStatus { voters: vec![1, 2, 3], ..leader(vec![vec![1, 2, 3]]) };
+        assert_eq!(voter.election_timeout(), LEASE, "it has heard no leader yet");
+        assert!(voter.hear((3, 1)));
+        leading.answered(3, 2, leading.now());
+        advance(LEASE).await;
+        assert!(leading.is_followed(&status) && !leading.is_sure(&status));
+        advance(Duration::from_millis(timeout_ms) - LEASE).await;
+        assert!(voter.is_promised(2));
+        advance(Duration::from_millis(1)).await;
+        assert!(!voter.is_promised(2) && voter.misses_leader());
+    }
 }

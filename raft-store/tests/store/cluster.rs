@@ -38,6 +38,7 @@ struct Wires {
     closed: BTreeSet<NodeId>,
     /// How long a megabyte is on its way.
     megabyte: Duration,
+    round_trip: Duration,
     /// Calls that do not arrive.
     lost: Option<RpcKind>,
 }
@@ -67,15 +68,24 @@ impl Transport for Wire {
             let unreachable = |reason: String| TransportError::Unreachable { target, reason };
             let node = node.ok_or_else(|| unreachable("cut".into()))?;
             let on_its_way = megabyte * u32::try_from(payload.len() >> 10).unwrap() / 1_024;
+            let one_way = self.round_trip(target) / 2;
             let answer = tokio::time::timeout(timeout, async {
-                tokio::time::sleep(on_its_way).await;
-                node.handle(kind, payload).await
+                tokio::time::sleep(on_its_way + one_way).await;
+                let answer = node.handle(kind, payload).await;
+                if !one_way.is_zero() {
+                    tokio::time::sleep(one_way).await;
+                }
+                answer
             });
             answer
                 .await
                 .map_err(|_| TransportError::Timeout { target, timeout })?
                 .map_err(|e| unreachable(e.to_string()))
         })
+    }
+
+    fn round_trip(&self, _: NodeId) -> Duration {
+        self.wires.lock().unwrap().round_trip
     }
 }
 
@@ -209,6 +219,10 @@ impl Cluster {
     /// Makes all lines slow.
     pub(crate) fn slow_down(&self, megabyte: Duration) {
         self.wires.lock().unwrap().megabyte = megabyte;
+    }
+
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        self.wires.lock().unwrap().round_trip = round_trip;
     }
 
     /// Lets no call of this kind arrive.

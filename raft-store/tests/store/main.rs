@@ -4,6 +4,7 @@
 mod auth;
 mod cluster;
 mod disk;
+mod distance;
 mod elections;
 mod file_content;
 mod formats;

@@ -71,7 +71,7 @@ pub(super) async fn stand_in(
     let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
-        let Some(choice) = Choice::best(ctx, &live, &mount, COPY_TIMEOUT).await else {
+        let Some(choice) = Choice::best(ctx, &live, &mount, ctx.peers.consensus_timeout(COPY_TIMEOUT)).await else {
             // Another node may be able to play one, or this node later.
             if let Some(epoch) = held {
                 release(ctx, name.clone(), epoch);

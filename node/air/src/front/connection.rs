@@ -148,7 +148,7 @@ impl Front {
     pub(super) async fn catch_up(&self) {
         let ctx = self.context();
         if !ctx.on_air.isolation().is_isolated() {
-            let _caught_up = timeout(CATCH_UP_LIMIT, ctx.raft.barrier()).await;
+            let _caught_up = timeout(ctx.peers.consensus_timeout(CATCH_UP_LIMIT), ctx.raft.barrier()).await;
         }
     }
 

@@ -146,5 +146,5 @@ async fn set(front: &Front, mount: &MountName, title: &Title) -> bool {
         let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned() };
         Some(client.set_title(request).await.ok()?.into_inner().done)
     };
-    timeout(ORIGIN_LIMIT, asked).await.ok().flatten().unwrap_or(false)
+    timeout(ctx.peers.request_timeout(origin, ORIGIN_LIMIT), asked).await.ok().flatten().unwrap_or(false)
 }

@@ -262,7 +262,7 @@ async fn check_majority(ctx: &Context, options: SenderOptions) -> Result<(), Ref
         return Err(Refuse::Busy("this node cannot reach a majority either".into()));
     }
     if ctx.raft.settings().sources_need_majority
-        && !matches!(timeout(MAJORITY_TIMEOUT, ctx.raft.barrier()).await, Ok(Ok(())))
+        && !matches!(timeout(ctx.peers.consensus_timeout(MAJORITY_TIMEOUT), ctx.raft.barrier()).await, Ok(Ok(())))
     {
         return Err(Refuse::Busy(
             "this node cannot reach a majority, and the cluster setting sources-need-majority is on; try another node"

@@ -71,7 +71,7 @@ pub(crate) async fn is_counted(ctx: &Context, mount: &MountName, household: u64)
 async fn ask(ctx: &Context, node: NodeId, mount: &MountName, action: Action) -> Option<ListenersReply> {
     let request = ListenersRequest { mount: mount.to_string(), action: Some(action) };
     let mut client = ctx.peers.client_on(node, Lane::Data).ok()?;
-    let answer = timeout(ANSWER_LIMIT, client.listeners(request)).await.ok()?;
+    let answer = timeout(ctx.peers.request_timeout(node, ANSWER_LIMIT), client.listeners(request)).await.ok()?;
     answer
         .inspect_err(|status| tracing::debug!(%mount, %status, "a node that counts listeners does not answer"))
         .ok()

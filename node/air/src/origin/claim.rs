@@ -225,7 +225,7 @@ async fn decision(
             return Decision::AskAgain;
         }
         let waited = clock.now().saturating_sub(began);
-        let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.age_ms);
+        let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
         let answer = if holder == me {
             // The place of this node's source was free, or it would not be ours.
             HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: present.epoch }
@@ -245,7 +245,7 @@ async fn decision(
             return Decision::Busy;
         }
         let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
-        match urgent.unwrap_or_else(|| decide(claim, me, heard, answer)) {
+        match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
             Decision::AskAgain => {}
             Decision::Busy if may_be_back(&present.origin, newcomer) && is_mute(answer, asked_ms(waited)) => {}
             decided => return decided,

@@ -56,7 +56,11 @@ pub(super) async fn store(
         Ok(_) => Err(StoreError::Changed),
         Err(error) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {
             // This node was cut off, and does not know yet that its lease has expired. It gets another at once.
-            let renewed = timeout(LEASE_TIMEOUT, raft.watch_node_lease().until(|now| *now != Some(lease))).await;
+            let renewed = timeout(
+                raft.peers().consensus_timeout(LEASE_TIMEOUT),
+                raft.watch_node_lease().until(|now| *now != Some(lease)),
+            )
+            .await;
             Err(if renewed.is_ok() { StoreError::Changed } else { error.into() })
         }
         Err(error) => Err(error.into()),
@@ -77,7 +81,7 @@ async fn propose(raft: &RaftHandle, command: Command) -> Result<Proposed, RaftEr
 
 async fn node_lease(raft: &RaftHandle) -> Result<LeaseId, StoreError> {
     let (mut leases, mut leaders) = (raft.watch_node_lease(), raft.watch_leader());
-    let found = timeout(LEASE_TIMEOUT, async {
+    let found = timeout(raft.peers().consensus_timeout(LEASE_TIMEOUT), async {
         // The lease remains while there is no leader, but nothing can be stored then.
         leaders.until(Option::is_some).await?;
         leases.until(Option::is_some).await

@@ -24,7 +24,7 @@ impl Puller<'_> {
             Ok(claimed)
         };
         let found = async {
-            let _sure = timeout(UNANSWERED, sure.cancelled()).await;
+            let _sure = timeout(self.claims.context().peers.consensus_timeout(UNANSWERED), sure.cancelled()).await;
             Ok::<_, ()>(self.find(self.in_order()).await)
         };
         tokio::try_join!(overtaken, found).ok()

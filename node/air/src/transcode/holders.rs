@@ -37,7 +37,8 @@ impl Holders {
     /// Starts the probes that are due.
     pub(super) fn poll(&mut self, claims: &Claims, view: &ClusterView) {
         let ctx = claims.context();
-        let is_late = |node| node != view.me && view.loads.get(&node).is_none_or(|heard| heard.age_ms >= LATE_MS);
+        let is_late =
+            |node| node != view.me && view.loads.get(&node).is_none_or(|heard| !heard.is_within(LATE_MS, view.me));
         let leases = view.catalog.transcoders.iter().filter(|(_, lease)| is_late(lease.node));
         let late: BTreeMap<NodeId, &MountName> = leases.map(|(name, lease)| (lease.node, name)).collect();
         self.late.retain(|node, _| late.contains_key(node));
@@ -55,7 +56,7 @@ impl Holders {
                     let asked = claims.context().on_air.clock().now().saturating_sub(since);
                     *asked_ms = u64::try_from(asked.as_millis()).unwrap_or(u64::MAX);
                 }
-                (node, answer)
+                (node, answer.net_of(claims.context().peers.round_trip(node)))
             });
         }
     }
@@ -80,6 +81,6 @@ impl Holders {
 
     pub(super) fn is_gone(&self, view: &ClusterView, node: NodeId) -> bool {
         let answer = self.late.get(&node).and_then(|holder| holder.answer);
-        answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|heard| heard.age_ms), answer))
+        answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|heard| heard.net_age_ms(view.me)), answer))
     }
 }

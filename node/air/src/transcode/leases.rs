@@ -7,7 +7,10 @@ use autoradio_machine::{
     Catalog, Command, Level, Machine, MountName, Response, Revision, Transcoder, TxnRequest, claim_transcoding,
     release_transcoding,
 };
-use autoradio_policy::transcode::{Vacancy, provisional_revision};
+use autoradio_policy::{
+    link,
+    transcode::{Vacancy, provisional_revision},
+};
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
@@ -44,7 +47,7 @@ pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) 
     }
     let Some(revision) = provisional_revision(&ctx.raft.catalog(), ctx.raft.node_id(), vacancy) else { return false };
     vacancy.expected.keys().for_each(|name| report(ctx, name, revision));
-    sleep(SETTLE).await;
+    sleep(link::timeout(SETTLE, ctx.peers.longest_round_trip(), 1)).await;
     true
 }
 
@@ -113,11 +116,12 @@ async fn write(ctx: &Context, txn: TxnRequest) -> Write {
     if !ctx.raft.has_majority() {
         return Write::Unavailable;
     }
-    let why = match timeout(STORE_TIMEOUT, ctx.raft.propose(Command::Txn(txn))).await {
+    let limit = ctx.peers.consensus_timeout(STORE_TIMEOUT);
+    let why = match timeout(limit, ctx.raft.propose(Command::Txn(txn))).await {
         Ok(Ok(proposed)) if matches!(proposed.response, Response::Txn { succeeded: true, .. }) => return Write::Stored,
         Ok(Ok(_)) => return Write::Conflict,
         Ok(Err(error)) => error.to_string(),
-        Err(_) => format!("no response in {STORE_TIMEOUT:?}"),
+        Err(_) => format!("no response in {limit:.1?}"),
     };
     tracing::debug!(%why, "transcoding leases could not be written");
     Write::Unavailable

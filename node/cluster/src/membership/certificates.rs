@@ -147,13 +147,14 @@ where
                 continue;
             }
         };
-        match timeout(ANSWER_TIMEOUT, ask(client)).await {
+        let limit = peers.consensus_timeout(ANSWER_TIMEOUT);
+        match timeout(limit, ask(client)).await {
             Ok(Ok(reply)) => return Ok(reply),
             Ok(Err(status)) if status.code() == Code::PermissionDenied => {
                 return Err(NobodyDid(status.message().to_owned()));
             }
             Ok(Err(status)) => last = format!("{node:x}: {}", status.message()),
-            Err(_) => last = format!("{node:x}: no answer in {ANSWER_TIMEOUT:?}"),
+            Err(_) => last = format!("{node:x}: no answer in {limit:.1?}"),
         }
     }
     Err(NobodyDid(last))

@@ -14,8 +14,9 @@ use crate::{
     trust::{Keyring, PeerName},
 };
 
-/// A peer that is down delays the start by this much, once.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A peer that is down delays the start by the timeout of the connection. One that accepts it gets the time for TCP, TLS
+/// and the request at the longest round trip, because nothing is measured yet.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How to upgrade a cluster of the first release.
 pub const FIRST_RELEASE_UPGRADE: &str = "the first release of autoradio (ff069e2) cannot share a cluster with this \

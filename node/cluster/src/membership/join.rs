@@ -24,11 +24,11 @@ use crate::{
     trust::now_ms,
 };
 
-/// How long the answer to one request may take: a proposal's time and a connection's.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long the answer to one request may take: a proposal's time and a connection's, at the longest round trip.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// How long a listed peer is given to say that it lives.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a listed peer is given to say that it lives: a connection and a request at the longest round trip.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a node was not let in.
 #[derive(Debug, thiserror::Error)]
@@ -175,6 +175,12 @@ pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> 
     }
 }
 
+fn is_connect_timeout(status: &Status) -> bool {
+    let mut causes = std::iter::successors(std::error::Error::source(status), |error| error.source());
+    causes
+        .any(|error| error.downcast_ref::<std::io::Error>().is_some_and(|io| io.kind() == std::io::ErrorKind::TimedOut))
+}
+
 /// Whether a cluster that lives answers at `url`; `None` where nothing is said in time.
 pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
     Box::pin(async move {
@@ -182,6 +188,9 @@ pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
         let mut client = JoinClient::new(at.plain());
         // A request without a name is refused by a member of a cluster that lives, and changes nothing.
         let answer = tokio::time::timeout(PROBE_TIMEOUT, client.join(JoinRequest::default())).await.ok()?;
+        if answer.as_ref().is_err_and(is_connect_timeout) {
+            return None;
+        }
         Some(answer.is_err_and(|status| status.code() == Code::InvalidArgument))
     })
 }

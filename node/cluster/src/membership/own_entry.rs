@@ -64,7 +64,9 @@ pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> Bo
                 Ok(()) => {
                     backoff.reset();
                     // By hearsay it may not have come here yet; what does not come is said again.
-                    let _applied = stop.run_until_cancelled(timeout(APPLIED_LIMIT, catalog.changed())).await;
+                    let _applied = stop
+                        .run_until_cancelled(timeout(raft.peers().consensus_timeout(APPLIED_LIMIT), catalog.changed()))
+                        .await;
                 }
                 Err(error) => {
                     tracing::warn!(%error, "this node's entry in the member list could not be brought up to date yet");

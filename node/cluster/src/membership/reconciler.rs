@@ -123,7 +123,7 @@ fn wanted(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
     let age_ms =
         |node, heard_ms: u64| unreached.get(&node).map_or(heard_ms, |unreached| unreached.for_ms.max(heard_ms));
     let heard: BTreeMap<NodeId, u64> =
-        loads.heard().into_iter().map(|(node, heard)| (node, age_ms(node, heard.age_ms))).collect();
+        loads.heard().into_iter().map(|(node, heard)| (node, age_ms(node, heard.net_age_ms(status.node_id)))).collect();
     let picture = RaftPicture { autopilot: raft.settings().autopilot, listened_ms: raft.now_ms(), ..picture(status) };
     next_step(&raft.catalog().members, &picture, &heard)
 }
@@ -142,20 +142,20 @@ fn picture(status: RaftStatus) -> RaftPicture {
 }
 
 async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError> {
-    let consensus = raft.consensus();
+    let (consensus, limit) = (raft.consensus(), raft.peers().consensus_timeout(STEP_TIMEOUT));
     match step.clone() {
-        Step::SetLearner { id, addr } => consensus.set_learner(id, addr, STEP_TIMEOUT).await,
+        Step::SetLearner { id, addr } => consensus.set_learner(id, addr, limit).await,
         Step::SetVoters(voters) if !voters.contains(&raft.node_id()) => {
             // Its successor carries it out, so that nobody has to miss a leader first.
             match consensus.hand_over(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(error) => {
                     tracing::warn!(%error, "leadership could not be handed over before leaving");
-                    consensus.set_voters(voters, STEP_TIMEOUT).await
+                    consensus.set_voters(voters, limit).await
                 }
             }
         }
-        Step::SetVoters(voters) => consensus.set_voters(voters, STEP_TIMEOUT).await,
-        Step::RemoveLearners(nodes) => consensus.remove_learners(nodes, STEP_TIMEOUT).await,
+        Step::SetVoters(voters) => consensus.set_voters(voters, limit).await,
+        Step::RemoveLearners(nodes) => consensus.remove_learners(nodes, limit).await,
     }
 }

@@ -90,8 +90,9 @@ async fn ask_all(peers: &Peers, voters: &[NodeId]) -> Asked {
     for (node, url) in peers.urls().into_iter().filter(|(node, _)| voters.contains(node)) {
         let peers = peers.clone();
         asking.spawn(async move {
-            let answer = timeout(ANSWER_TIMEOUT, ask(&peers, node, &url)).await;
-            match answer.unwrap_or_else(|_| Err(format!("no answer in {ANSWER_TIMEOUT:?}"))) {
+            let limit = peers.request_timeout(node, ANSWER_TIMEOUT);
+            let answer = timeout(limit, ask(&peers, node, &url)).await;
+            match answer.unwrap_or_else(|_| Err(format!("no answer in {limit:.1?}"))) {
                 Ok(clock_ms) => Some((node, (clock_ms, Instant::now()))),
                 Err(reason) => {
                     tracing::debug!(node = hex_id(node), reason, "it does not say what its clock shows");

@@ -28,8 +28,8 @@ use crate::peer::wire;
 /// Calls that wait to be written; those beyond are made on their own.
 const QUEUE_MAX: usize = 256;
 
-/// How long the other side may take to open it.
-const OPEN_LIMIT: Duration = Duration::from_secs(2);
+/// How long the other side may take to open it on a LAN.
+pub(super) const OPEN_LIMIT: Duration = Duration::from_secs(2);
 
 /// First and longest wait before it is opened again.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
@@ -56,15 +56,15 @@ impl Default for Slot {
 }
 
 impl Slot {
-    /// The line, if it is open; else it is opened over `client`, for later calls.
-    pub(crate) fn line(&self, client: impl FnOnce() -> Client) -> Option<Line> {
+    /// The line, if it is open; else it is opened for later calls, over the client and within the timeout that `opener` gives.
+    pub(crate) fn line(&self, opener: impl FnOnce() -> (Client, Duration)) -> Option<Line> {
         let mut state = self.0.lock().expect(UNPOISONED);
         match &mut *state {
             State::Open(line) => return Some(line.clone()),
             State::Closed { until, backoff } if *until <= Instant::now() => {
                 *state = State::Opening(std::mem::replace(backoff, fresh()));
                 // Ends with the call, which ends with the slot or the connection.
-                tokio::spawn(run(client(), Arc::downgrade(&self.0)));
+                tokio::spawn(run(opener(), Arc::downgrade(&self.0)));
             }
             State::Closed { .. } | State::Opening(_) => {}
         }
@@ -102,11 +102,11 @@ impl Drop for Running {
 }
 
 /// Opens the line, and hands on answers until it ends.
-async fn run(mut client: Client, slot: std::sync::Weak<Mutex<State>>) {
+async fn run((mut client, limit): (Client, Duration), slot: std::sync::Weak<Mutex<State>>) {
     let asked = Arc::<Asked>::default();
     let _running = Running { slot: slot.clone(), asked: asked.clone() };
     let (queue, calls) = mpsc::channel(QUEUE_MAX);
-    let opened = timeout(OPEN_LIMIT, client.calls(ReceiverStream::new(calls))).await;
+    let opened = timeout(limit, client.calls(ReceiverStream::new(calls))).await;
     if let Ok(Ok(opened)) = opened {
         let mut answers = opened.into_inner();
         // The slot alone holds the way to the queue: without it the call ends.

@@ -102,7 +102,7 @@ impl LinkMeters {
     }
 
     pub(super) fn longest_round_trip(&self) -> Duration {
-        self.all().values().map(LinkMeter::round_trip).max().unwrap_or_default()
+        self.0.lock().expect(UNPOISONED).values().map(LinkMeter::round_trip).max().unwrap_or_default()
     }
 
     pub(super) fn links(&self) -> BTreeMap<NodeId, Link> {

@@ -21,6 +21,9 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::Slot};
 use crate::trust::{Keyring, PeerName, Wire};
 
+/// One to the leader, one for the append in flight, one for this append, and one for a lost packet.
+const CONSENSUS_ROUND_TRIPS: u32 = 4;
+
 /// A client of another node's peer service.
 pub type Client = PeerClient<InterceptedService<Channel, Envelope>>;
 
@@ -130,6 +133,12 @@ impl Peers {
     #[must_use]
     pub fn request_timeout(&self, node: NodeId, base: Duration) -> Duration {
         link::timeout(base, self.round_trip(node), link::REQUEST_ROUND_TRIPS)
+    }
+
+    /// The timeout for a write or a linearizable read that is `base` on a LAN. It involves the leader and a majority.
+    #[must_use]
+    pub fn consensus_timeout(&self, base: Duration) -> Duration {
+        link::timeout(base, self.longest_round_trip(), CONSENSUS_ROUND_TRIPS)
     }
 
     /// The links to the peers, for the load report.

@@ -10,7 +10,7 @@ use tonic::Status;
 
 use super::{
     Client, PeerError, Peers,
-    call_stream::{Line, Pending},
+    call_stream::{Line, OPEN_LIMIT, Pending},
     pool::Lanes,
 };
 
@@ -49,7 +49,7 @@ impl Urgent<'_> {
     }
 
     fn line(&self) -> Option<Line> {
-        self.lanes.line.line(|| self.client())
+        self.lanes.line.line(|| (self.client(), self.peers.request_timeout(self.node, OPEN_LIMIT)))
     }
 
     /// Whether there is a line to the node; one is opened for later calls where there is none.

@@ -55,7 +55,8 @@ impl RaftHandle {
             command.check().map_err(refused)?;
             let who = self.permit(asker, &command).await?;
             let mut asked = Command::As(Box::new(Asked { caller: asker.caller(who), command }));
-            let (deadline, mut backoff) = (Instant::now() + PROPOSE_TIMEOUT, Backoff::new(AGAIN.0, AGAIN.1));
+            let (deadline, mut backoff) =
+                (Instant::now() + self.peers().consensus_timeout(PROPOSE_TIMEOUT), Backoff::new(AGAIN.0, AGAIN.1));
             loop {
                 match self.propose_ref(&asked).await {
                     Err(error)
@@ -149,7 +150,7 @@ impl RaftHandle {
     async fn await_token(&self, asker: &Asker) {
         if asker.token_index > self.consensus().applied_index() {
             // One that was made up is not known afterwards either.
-            let _known = self.wait_applied(asker.token_index, TOKEN_LIMIT).await;
+            let _known = self.wait_applied(asker.token_index, self.peers().consensus_timeout(TOKEN_LIMIT)).await;
         }
     }
 

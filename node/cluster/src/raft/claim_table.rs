@@ -201,8 +201,8 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
             let age =
                 |node: &NodeId| heard.get(node).map_or(Duration::MAX, |heard| Duration::from_millis(heard.age_ms));
             let others = || members.keys().copied().filter(|node| *node != raft.node_id());
-            let (reachable, unreachable): (Vec<_>, _) =
-                others().partition(|node| age(node) < Duration::from_millis(HEARD_LIMIT_MS));
+            let (reachable, unreachable): (Vec<_>, _) = others()
+                .partition(|node| heard.get(node).is_some_and(|heard| heard.is_within(HEARD_LIMIT_MS, raft.node_id())));
             let now_relayed =
                 to_relay(&reachable.iter().filter_map(|node| Some((*node, heard.get(node)?.load.clone()))).collect());
             if now_relayed != relayed {
@@ -215,7 +215,9 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
                 expired: others().filter(|node| age(node).min(awake) >= expiry).collect(),
                 is_store_stale: majority_seen.elapsed() >= expiry,
             });
-            table.0.is_informed.send_replace(awake >= REPORTS_DUE || others().all(|node| age(&node) <= awake));
+            table.0.is_informed.send_replace(
+                awake >= raft.peers().consensus_timeout(REPORTS_DUE) || others().all(|node| age(&node) <= awake),
+            );
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(POLL_EVERY) => {}

@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use super::{RaftError, handle::Attempt};
 use crate::peer::{Lane, Peers, wire};
 
-/// What the answer's way back may take beyond the time that the leader is given.
+/// What the answer's way back may take beyond the time that the leader is given, on a LAN.
 const MARGIN: Duration = Duration::from_millis(250);
 
 /// How long a node is given to say who leads.
@@ -36,7 +36,7 @@ pub(super) async fn propose(
     let Ok(node) = peers.urgent(leader) else { return Ok(Attempt::Again) };
     let request = ProposeRequest { command: command.encode().into(), timeout_ms: millis(left) };
     let ProposeReply { index, term, revision, result, commit } =
-        match timeout(left + MARGIN, node.propose(request)).await {
+        match timeout(peers.request_timeout(leader, left + MARGIN), node.propose(request)).await {
             Ok(Ok(reply)) => reply,
             // Only what was surely not carried out may be tried again.
             Ok(Err(status)) if wire::not_leader(&status).is_some() || wire::was_never_sent(&status) => {
@@ -59,7 +59,12 @@ pub(super) async fn propose(
 /// Asks `leader` for a read index.
 pub(super) async fn read_index(peers: &Peers, leader: NodeId, left: Duration) -> Result<Attempt<LogIndex>, RaftError> {
     let Ok(node) = peers.urgent(leader) else { return Ok(Attempt::Again) };
-    match timeout(left + MARGIN, node.read_index(ReadIndexRequest { timeout_ms: millis(left) })).await {
+    match timeout(
+        peers.request_timeout(leader, left + MARGIN),
+        node.read_index(ReadIndexRequest { timeout_ms: millis(left) }),
+    )
+    .await
+    {
         Ok(Ok(reply)) => Ok(Attempt::Done(reply.index)),
         // A read changes nothing: it may always be tried again.
         Ok(Err(status)) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => Ok(Attempt::Again),
@@ -71,8 +76,8 @@ pub(super) async fn read_index(peers: &Peers, leader: NodeId, left: Duration) ->
 /// Who leads, as far as `node` knows.
 pub(super) async fn who_leads(peers: &Peers, node: NodeId) -> Option<NodeId> {
     let mut client = peers.client_on(node, Lane::Control).ok()?;
-    let request = ReadIndexRequest { timeout_ms: millis(HEARSAY_LIMIT) };
-    match timeout(HEARSAY_LIMIT + MARGIN, client.read_index(request)).await.ok()? {
+    let request = ReadIndexRequest { timeout_ms: millis(peers.request_timeout(node, HEARSAY_LIMIT)) };
+    match timeout(peers.consensus_timeout(HEARSAY_LIMIT + MARGIN), client.read_index(request)).await.ok()? {
         Ok(_) => Some(node),
         Err(status) => wire::not_leader(&status)?,
     }

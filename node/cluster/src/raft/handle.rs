@@ -16,7 +16,7 @@ use tokio::{sync::watch, time::timeout};
 use super::{ClaimTable, Proposals, RaftError, TokenKeeper, forward, reads::Reads};
 use crate::peer::Peers;
 
-/// How long a proposal or read may take before its outcome is unknown (etcd: 5 s and an election).
+/// How long a proposal or read may take before its outcome is unknown on a LAN (etcd: 5 s and an election).
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// First and longest wait before a new leader is asked.
@@ -155,7 +155,7 @@ impl RaftHandle {
     /// # Errors
     /// [`RaftError`].
     pub fn barrier(&self) -> BoxFuture<'_, Result<(), RaftError>> {
-        Box::pin(async move { self.inner.reads.pass().await })
+        Box::pin(async move { self.inner.reads.pass(self.peers().consensus_timeout(PROPOSE_TIMEOUT)).await })
     }
 
     /// Asks the leader for a read index, and waits until it is applied here.
@@ -190,7 +190,7 @@ impl RaftHandle {
     where
         F: Future<Output = Result<Attempt<T>, RaftError>>,
     {
-        let deadline = Instant::now() + PROPOSE_TIMEOUT;
+        let deadline = Instant::now() + self.peers().consensus_timeout(PROPOSE_TIMEOUT);
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         let mut leaders = self.inner.consensus.watch_leader();
         loop {
@@ -227,7 +227,7 @@ impl RaftHandle {
         if leaders.until(|leader| leader.is_some_and(|leader| leader != asked)).await.is_err() {
             std::future::pending::<()>().await;
         }
-        tokio::time::sleep(LATE_ANSWER).await;
+        tokio::time::sleep(self.peers().request_timeout(asked, LATE_ANSWER)).await;
     }
 
     /// Proposes at whoever leads by what the others say: for a node that the leader does not reach, since it has moved.

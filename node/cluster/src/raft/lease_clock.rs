@@ -44,7 +44,7 @@ impl RaftHandle {
             keeper.lead(Some(term));
             Ok(ask(&mut keeper, now_ms, lease))
         };
-        self.consensus().vouch(VOUCH_LIMIT, answer).await?
+        self.consensus().vouch(self.peers().consensus_timeout(VOUCH_LIMIT), answer).await?
     }
 
     /// Whether this node leads, and a lease's time is up by its own count at this moment.

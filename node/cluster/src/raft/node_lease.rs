@@ -104,12 +104,14 @@ async fn keep_once(raft: &RaftHandle, id: LeaseId) -> Result<i64, RaftError> {
     match raft.status().leader {
         None => Err(RaftError::NoLeader),
         Some(leader) if leader == raft.node_id() => Ok(raft.keep_lease(id).await?),
-        Some(leader) => forward::keep_alive(raft.peers(), leader, id, KEEP_TIMEOUT).await,
+        Some(leader) => {
+            forward::keep_alive(raft.peers(), leader, id, raft.peers().consensus_timeout(KEEP_TIMEOUT)).await
+        }
     }
 }
 
 async fn revoke(raft: &RaftHandle, id: LeaseId) {
-    match timeout(REVOKE_TIMEOUT, raft.propose(Command::LeaseRevoke { id })).await {
+    match timeout(raft.peers().consensus_timeout(REVOKE_TIMEOUT), raft.propose(Command::LeaseRevoke { id })).await {
         Ok(Ok(_)) => {}
         Ok(Err(error)) => tracing::info!(lease = id, %error, "this node's lease was left to run out"),
         Err(_) => tracing::info!(lease = id, "this node's lease was left to run out: no answer in time"),

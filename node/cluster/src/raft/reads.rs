@@ -1,13 +1,13 @@
 //! Linearizable reads of one node ask the leader together: one round is under way, and all who come meanwhile share the
 //! next one. A follower so asks once for hundreds of readers, and the leader's heartbeats serve all nodes.
 
-use std::{panic::AssertUnwindSafe, sync::Arc};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use autoradio_store::ConsensusError;
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{PROPOSE_TIMEOUT, RaftError, RaftHandle};
+use super::{RaftError, RaftHandle};
 
 /// Readers that may wait at once: more than a node has connections; those beyond wait for a place.
 const WAITERS_MAX: usize = 65_536;
@@ -50,13 +50,13 @@ impl Reads {
     }
 
     /// Waits until what this node has may be read.
-    pub(super) async fn pass(&self) -> Result<(), RaftError> {
+    pub(super) async fn pass(&self, limit: Duration) -> Result<(), RaftError> {
         let (sender, receiver) = oneshot::channel();
         let stopped = || RaftError::from(ConsensusError::Stopped("reads are not served any more".into()));
         let wait = async {
             self.waiters.send(sender).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())
         };
-        tokio::time::timeout(PROPOSE_TIMEOUT, wait).await.map_err(|_| RaftError::NoLeader)?
+        tokio::time::timeout(limit, wait).await.map_err(|_| RaftError::NoLeader)?
     }
 }

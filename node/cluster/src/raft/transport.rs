@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
+use autoradio_policy::link::ROUND_TRIP_MAX;
 use autoradio_proto::peer::RaftRequest;
 use autoradio_store::{BoxFuture, RpcKind, Transport, TransportError};
 use bytes::Bytes;
@@ -68,5 +69,9 @@ impl Transport for PeerTransport {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Bytes, TransportError>> {
         Box::pin(async move { self.send(target, &addr, kind, payload, timeout).await })
+    }
+
+    fn round_trip(&self, target: NodeId) -> Duration {
+        self.peers.round_trip(target).min(ROUND_TRIP_MAX)
     }
 }

@@ -5,10 +5,15 @@ use std::{net::IpAddr, time::Duration};
 use autoradio_cluster::{server::Inspector, trust::now_ms};
 use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
-use autoradio_policy::doctor::{Delegation, Examination, Examined, Finding, diagnose};
+use autoradio_policy::{
+    ClusterView,
+    doctor::{Delegation, Examination, Examined, Finding, diagnose},
+    fitness::is_alive,
+    label::node_label,
+};
 use autoradio_process::input;
 use autoradio_proto::{
-    admin::{DoctorReply, FindingInfo},
+    admin::{DoctorReply, FindingInfo, LinkInfo},
     peer::ExamineRequest,
 };
 use futures_util::future::join_all;
@@ -41,7 +46,26 @@ pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply
         text,
         cure,
     };
-    Ok(DoctorReply { findings: findings.into_iter().map(info).collect() })
+    Ok(DoctorReply { findings: findings.into_iter().map(info).collect(), links: links(&view) })
+}
+
+/// Every measured link between reachable nodes.
+fn links(view: &ClusterView) -> Vec<LinkInfo> {
+    let mut links = Vec::new();
+    for (&from, heard) in view.loads.iter().filter(|(from, _)| is_alive(view, **from)) {
+        for (&to, link) in heard.load.links.iter().filter(|(to, _)| is_alive(view, **to)) {
+            let lag_ms = view.loads.get(&to).and_then(|heard| heard.load.replication_lag_ms.get(&from));
+            links.push(LinkInfo {
+                from: node_label(view, from),
+                to: node_label(view, to),
+                rtt_ms: link.rtt_ms,
+                loss_ppm: link.loss_ppm,
+                uses_bbr: link.uses_bbr,
+                replication_lag_ms: lag_ms.copied().unwrap_or(0),
+            });
+        }
+    }
+    links
 }
 
 async fn examined(context: &Context, node: NodeId) -> (NodeId, Examined) {

@@ -127,8 +127,9 @@ async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_
     let cluster = Cluster::start(2).await;
     create(cluster.context(0), "/live", MountSettings::default()).await;
     ask(cluster.context(0), "GET /nothing HTTP/1.0\r\n\r\n").await;
-    let scrape = async || Some(http_get(&cluster, 0, "/metrics").await).filter(|text| text.contains("\"/live\""));
-    let text = eventually("the mount is counted", scrape).await;
+    let has_labels = |text: &String| text.contains("\"/live\"") && text.contains("node_round_trip_milliseconds{");
+    let scrape = async || Some(http_get(&cluster, 0, "/metrics").await).filter(has_labels);
+    let text = eventually("the mount is counted and the link is measured", scrape).await;
     cluster.shutdown().await;
     let table: String = exposition::read(&text).iter().map(row).collect::<BTreeSet<_>>().into_iter().collect();
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");

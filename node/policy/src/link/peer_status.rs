@@ -1,0 +1,32 @@
+//! The figures that `radioctl` and the metrics show for each node.
+
+use autoradio_machine::NodeId;
+
+use super::{Link, reported};
+use crate::{ClusterView, fitness::is_alive};
+
+/// A node as this node sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerStatus {
+    /// The link between the two, with the loss of its worse direction. `None` for this node, and until it is measured.
+    pub link: Option<Link>,
+    /// How far the node's slowest copy of a mount is behind.
+    pub replication_lag_ms: u32,
+    /// How many Raft log entries fewer than the most advanced node it had applied, by their last reports.
+    pub log_lag_entries: u64,
+}
+
+/// The status of `node`; `None` if it is unreachable.
+#[must_use]
+pub fn peer_status(view: &ClusterView, node: NodeId) -> Option<PeerStatus> {
+    let load = &view.loads.get(&node).filter(|_| is_alive(view, node))?.load;
+    let (outbound, inbound) = (reported(view, view.me, node), reported(view, node, view.me));
+    let loss_ppm = [outbound, inbound].iter().flatten().map(|link| link.loss_ppm).max().unwrap_or(0);
+    let living = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
+    let newest = living.map(|(_, heard)| heard.load.applied_index).max().unwrap_or(0);
+    Some(PeerStatus {
+        link: outbound.or(inbound).map(|link| Link { loss_ppm, ..link }),
+        replication_lag_ms: load.replication_lag_ms.values().copied().max().unwrap_or(0),
+        log_lag_entries: newest.saturating_sub(load.applied_index),
+    })
+}

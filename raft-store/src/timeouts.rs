@@ -1,0 +1,96 @@
+//! The timeouts of the consensus: the configured ones on a LAN, and longer ones by the measured round trip.
+//!
+//! Safety rests on none of the measurements. A leader answers on its own authority only within the [`Timeouts::lease`], which is
+//! the same on every node and in every release. The round trip only ever lengthens a voter's promise beyond it.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::NodeId;
+
+use crate::{Options, RaftStatus, Transport};
+
+/// Round trips that the election timeout adds to the lease. TCP needs about one to replace a lost heartbeat, so this covers the
+/// loss of the retransmission too. An election takes two more, and must end within 3 s at a round trip of 400 ms.
+const ELECTION_ROUND_TRIPS: u32 = 2;
+
+/// Round trips for one step of an election: one for the request and its response, and one for jitter or a lost packet.
+pub(crate) const STEP_ROUND_TRIPS: u32 = 2;
+
+/// Round trips for an RPC that is repeated when it times out. The repetition would only queue behind TCP's retransmissions.
+pub(crate) const RPC_ROUND_TRIPS: u32 = 8;
+
+/// The timeouts of one node. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Timeouts {
+    election: (Duration, Duration),
+    transport: Arc<dyn Transport>,
+}
+
+impl std::fmt::Debug for Timeouts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Timeouts").field("election", &self.election).finish_non_exhaustive()
+    }
+}
+
+impl Timeouts {
+    pub(crate) fn new(options: &Options, transport: Arc<dyn Transport>) -> Self {
+        Self { election: options.election, transport }
+    }
+
+    /// The shortest time for which a voter that heard a leader votes for nobody else.
+    pub(crate) fn lease(&self) -> Duration {
+        self.election.0.min(Options::ELECTION.0)
+    }
+
+    /// The election timeout on a LAN, at least and at most.
+    pub(crate) fn configured(&self) -> (Duration, Duration) {
+        self.election
+    }
+
+    /// The random part of the election timeout, at most.
+    pub(crate) fn spread(&self) -> Duration {
+        self.election.1.saturating_sub(self.election.0)
+    }
+
+    /// The election timeout without its random part, for a leader at this distance.
+    pub(crate) fn election(&self, round_trip: Duration) -> Duration {
+        self.election.0.max(self.lease() + round_trip * ELECTION_ROUND_TRIPS)
+    }
+
+    pub(crate) fn round_trip(&self, node: NodeId) -> Duration {
+        self.transport.round_trip(node)
+    }
+
+    /// The round trip to the most distant voter.
+    pub(crate) fn longest_round_trip(&self, status: &RaftStatus) -> Duration {
+        let others = status.voters.iter().filter(|voter| **voter != status.node_id);
+        others.map(|voter| self.round_trip(*voter)).max().unwrap_or_default()
+    }
+
+    /// `base`, and so many round trips to `node`.
+    pub(crate) fn to(&self, node: NodeId, base: Duration, round_trips: u32) -> Duration {
+        base.saturating_add(self.round_trip(node) * round_trips)
+    }
+}
+
+/// A transport for unit tests: every node is at this distance, and none responds.
+#[cfg(test)]
+pub(crate) struct Unanswered(pub(crate) Duration);
+
+#[cfg(test)]
+impl Transport for Unanswered {
+    fn call(
+        &self,
+        target: NodeId,
+        _: String,
+        _: crate::RpcKind,
+        _: bytes::Bytes,
+        timeout: Duration,
+    ) -> crate::BoxFuture<'_, Result<bytes::Bytes, crate::TransportError>> {
+        Box::pin(async move { Err(crate::TransportError::Timeout { target, timeout }) })
+    }
+
+    fn round_trip(&self, _: NodeId) -> Duration {
+        self.0
+    }
+}
