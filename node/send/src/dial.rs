@@ -6,35 +6,24 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use autoradio_machine::SenderTurn;
-use autoradio_policy::{
-    relay::{AnswerHead, ForeignAnswer, parse_answer},
-    sender_messages::{Address, Report, Request, SenderOptions, login_check},
-};
-use bytes::BytesMut;
-use futures_util::{StreamExt, stream::FuturesUnordered};
-use rustls::pki_types::ServerName;
+use autoradio_policy::sender_messages::{Address, Report, Request, SenderOptions, login_check};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    io::AsyncReadExt,
     time::{sleep, timeout},
 };
 
 use crate::{
     Options, SendError,
-    link::{Connection, Link},
+    http::{connect, is_node, request},
+    link::Link,
     paced_input::Station,
+    probe::{Probes, Reached},
+    timeouts::RoundTrip,
 };
 
-/// Between the beginnings of two connections: a dead machine holds nobody up.
-const APART: Duration = Duration::from_millis(50);
-/// The first packet, one more after a second, and a short question.
-const CONNECT_LIMIT: Duration = Duration::from_millis(2_500);
-/// A node may have to wait for an election, and for the other nodes' logs.
-const ANSWER_LIMIT: Duration = Duration::from_secs(7);
 /// Of a refusal's text.
 const REASON_BYTES_MAX: u64 = 512;
 
@@ -70,44 +59,47 @@ pub(crate) struct Dialer {
     turn: Arc<AtomicU64>,
     /// Sent with each request.
     pub(crate) sender_options: SenderOptions,
+    /// Of the last connection.
+    pub(crate) round_trip: RoundTrip,
 }
 
 impl Dialer {
     pub(crate) fn new(options: Arc<Options>) -> Self {
-        Self { options, id: fastrand::u64(..), turn: Arc::default(), sender_options: SenderOptions::default() }
+        let (sender_options, round_trip) = Default::default();
+        Self { options, id: fastrand::u64(..), turn: Arc::default(), sender_options, round_trip }
     }
 
-    /// Tries each once. They are connected to side by side, and asked one after the other: each that is asked takes the mount.
-    pub(crate) async fn dial(self, nodes: Vec<Address>, station: Station) -> Result<(Link, Report), Failure> {
-        let connect = async |(place, node): (u32, Address)| {
-            sleep(APART * place).await;
-            // The kernel takes connections also for a process that stands still: that one must not be waited for first.
-            let lives = self.exchange(&node, "OPTIONS * HTTP/1.0\r\n\r\n");
-            let connected = timeout(CONNECT_LIMIT, async { tokio::try_join!(self.connect(&node), lives) }).await;
-            (node, connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())))
-        };
-        let mut connections = FuturesUnordered::new();
-        for node in (0..).zip(nodes) {
-            connections.push(connect(node));
-        }
-        let mut worst = Failure::Nobody("no node has an address".into());
-        while let Some((node, connected)) = connections.next().await {
-            let host = node.host.clone();
-            let asked = async {
-                let (connection, (greeting, ..)) = connected?;
-                self.ask(node, connection, is_ours(&greeting), &station).await
-            };
-            let failure = match timeout(ANSWER_LIMIT, asked).await {
+    /// How many nodes have been asked to take the stream.
+    pub(crate) fn requests(&self) -> u64 {
+        self.turn.load(Ordering::Relaxed)
+    }
+
+    /// Asks each node that responds, one after the other, because a request claims the mount.
+    ///
+    /// `is_link_silent`: the first address has an open connection that has stopped reporting. If that node responds, the
+    /// connection is given time to recover, in which the caller drops this future.
+    pub(crate) async fn dial(
+        self,
+        nodes: Vec<Address>,
+        station: Station,
+        is_link_silent: bool,
+    ) -> Result<(Link, Report), Failure> {
+        let linked = nodes.first().filter(|_| is_link_silent).map(|node| node.at);
+        let (mut probes, mut worst) = (Probes::new(self.options.clone(), nodes, self.round_trip), None::<Failure>);
+        while let Some((node, reached)) = probes.next().await {
+            if Some(node.at) == linked {
+                probes.during(sleep(self.round_trip.silent_after())).await;
+            }
+            let (host, limit) = (node.host.clone(), reached.round_trip.admission_timeout());
+            let failure = match probes.during(timeout(limit, self.ask(node, reached, &station))).await {
                 Ok(Ok(Ok(linked))) => return Ok(linked),
                 Ok(Ok(Err(failure))) => failure,
                 Ok(Err(error)) => Failure::Nobody(format!("{host}: {error}")),
-                Err(_) => Failure::Busy(format!("{host}: no answer within {ANSWER_LIMIT:?}")),
+                Err(_) => Failure::Busy(format!("{host}: no response within {} s", limit.as_secs())),
             };
-            if failure.rank() >= worst.rank() {
-                worst = failure;
-            }
+            worst = worst.into_iter().chain([failure]).max_by_key(Failure::rank);
         }
-        Err(worst)
+        Err(worst.unwrap_or_else(|| Failure::Nobody(probes.problem.unwrap_or_else(|| "no node has an address".into()))))
     }
 
     /// Whether the mount is there and takes the login, without claiming it: a title that names no song changes nothing. Where no node
@@ -116,8 +108,9 @@ impl Dialer {
         let Options { mount, user, password, .. } = &*self.options;
         for node in nodes {
             let head = login_check(mount, &node.authority(), (user, password));
-            match timeout(ANSWER_LIMIT, self.exchange(&node, &head)).await {
-                Ok(Ok((answer, ..))) if is_ours(&answer) => {
+            let exchange = async { request(&mut connect(&self.options, &node).await?.0, &head).await };
+            match timeout(self.round_trip.admission_timeout(), exchange).await {
+                Ok(Ok((answer, ..))) if is_node(&answer) => {
                     return match answer.status {
                         401 => Err(SendError::NotAllowed(node.host)),
                         400 => Err(SendError::NoMount(node.host)),
@@ -130,27 +123,10 @@ impl Dialer {
         Ok(())
     }
 
-    async fn connect(&self, node: &Address) -> io::Result<Box<dyn Connection>> {
-        let socket = TcpStream::connect(node.at).await?;
-        socket.set_nodelay(true)?;
-        Ok(match &self.options.tls {
-            None => Box::new(socket),
-            Some(tls) => {
-                Box::new(tls.connect(ServerName::try_from(node.host.clone()).map_err(io::Error::other)?, socket).await?)
-            }
-        })
-    }
-
-    /// A request on a connection of its own.
-    async fn exchange(&self, node: &Address, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
-        request(&mut self.connect(node).await?, head).await
-    }
-
     async fn ask(
         &self,
         node: Address,
-        mut connection: Box<dyn Connection>,
-        is_node: bool,
+        Reached { mut connection, is_node, round_trip }: Reached,
         Station { content_type, ice }: &Station,
     ) -> io::Result<Result<(Link, Report), Failure>> {
         let Options { mount, user, password, .. } = &*self.options;
@@ -166,7 +142,7 @@ impl Dialer {
         };
         let (answer, rest) = request(&mut connection, &asked.head()).await?;
         if answer.status == 101 {
-            let mut link = Link::new(node, connection, rest);
+            let mut link = Link::new(node, connection, round_trip, rest);
             return link.report().await.map(|first| Ok((link, first)));
         }
         let mut reason = Vec::new();
@@ -174,27 +150,6 @@ impl Dialer {
         (&rest[..]).chain(connection).take(length).read_to_end(&mut reason).await?;
         Ok(Err(refusal(node.host, is_node, answer.status, String::from_utf8_lossy(&reason).trim())))
     }
-}
-
-/// The answer's head, and what came after it.
-async fn request(connection: &mut Box<dyn Connection>, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
-    connection.write_all(head.as_bytes()).await?;
-    connection.flush().await?;
-    let mut read = BytesMut::new();
-    loop {
-        if connection.read_buf(&mut read).await? == 0 {
-            return Err(io::Error::other("it has closed the connection"));
-        }
-        match parse_answer(&read) {
-            AnswerHead::Incomplete => {}
-            AnswerHead::Whole { answer, body_offset } => return Ok((answer, read.split_off(body_offset))),
-            AnswerHead::Bad => return Err(io::Error::other("it speaks no HTTP; is it https://?")),
-        }
-    }
-}
-
-fn is_ours(answer: &ForeignAnswer) -> bool {
-    answer.header("server") == Some("autoradio")
 }
 
 fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
@@ -210,29 +165,4 @@ fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
 }
 
 #[cfg(test)]
-mod tests {
-    use tokio::net::TcpListener;
-
-    use super::*;
-
-    /// The first takes connections and says nothing, as a process that stands still; the second is a router's page.
-    #[tokio::test]
-    async fn who_is_no_living_node_holds_nobody_up_and_ends_nothing() {
-        let (frozen, router) =
-            (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-        let nodes = [&frozen, &router].map(|it| Address { host: "a".into(), at: it.local_addr().unwrap() });
-        let answers = async {
-            let mut open = Vec::new();
-            loop {
-                let (mut connection, _) = router.accept().await.unwrap();
-                connection.write_all(b"HTTP/1.0 200 OK\r\nServer: router\r\n\r\n").await.unwrap();
-                open.push(connection);
-            }
-        };
-        let options = Options::new("/live", "a", ("source".into(), "secret".into()), Vec::new()).unwrap();
-        let dialer = Dialer::new(options.into());
-        let failure = tokio::select! { dialed = dialer.clone().dial(nodes.into(), Station::default()) => dialed.err(), () = answers => None };
-        assert!(matches!(failure, Some(Failure::Nobody(_))), "{failure:?}");
-        assert_eq!(dialer.turn.load(Ordering::Relaxed), 1, "only who answers is asked");
-    }
-}
+mod tests;

@@ -3,15 +3,18 @@
 
 mod dial;
 mod error;
+mod http;
 mod inlet;
 mod input;
 mod link;
 mod nodes;
 mod options;
 mod paced_input;
+mod probe;
 mod sending;
 mod status;
 mod streams;
+mod timeouts;
 
 use std::sync::Arc;
 

@@ -3,19 +3,17 @@
 use std::{io, time::Duration};
 
 use autoradio_media::{Backlog, Numbered, Piece};
-use autoradio_policy::sender_messages::{Address, REPORT_BYTES_MAX, REPORT_EVERY_MS, Report};
+use autoradio_policy::sender_messages::{Address, REPORT_BYTES_MAX, Report};
 use bytes::BytesMut;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
     time::Instant,
 };
 
-/// A node of which so many reports are missing is left, if another takes the stream. A lost packet is sent again within that, and where it is
-/// not, moving costs listeners nothing.
-const SILENT_AFTER: Duration = Duration::from_millis(5 * REPORT_EVERY_MS);
-/// So is one that says for so long that it hears no majority. It says so when it has missed its leader for two elections' time, and for a
-/// moment in one that goes well.
-const ALONE_AFTER: Duration = Duration::from_millis(300);
+use crate::timeouts::RoundTrip;
+
+/// A connection that breaks this soon after a silence has broken because of it.
+const AFTER_SILENCE: Duration = Duration::from_secs(2);
 /// Encoded ahead of what the system takes.
 const OUT_BYTES: usize = 64 * 1024;
 
@@ -26,6 +24,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 /// A connection to a node that has let the sender in.
 pub(crate) struct Link {
     pub(crate) address: Address,
+    pub(crate) round_trip: RoundTrip,
     from: ReadHalf<Box<dyn Connection>>,
     to: WriteHalf<Box<dyn Connection>>,
     read: BytesMut,
@@ -34,6 +33,9 @@ pub(crate) struct Link {
     /// The number of the piece that is sent next.
     next: u64,
     heard: Instant,
+    has_reported: bool,
+    /// When reports last came again after a silence.
+    recovered: Option<Instant>,
     alone_since: Option<Instant>,
     /// When it was said that nothing follows.
     pub(crate) ended: Option<Instant>,
@@ -41,9 +43,29 @@ pub(crate) struct Link {
 
 impl Link {
     /// `read` is what came after the answer's head.
-    pub(crate) fn new(address: Address, connection: Box<dyn Connection>, read: BytesMut) -> Self {
+    pub(crate) fn new(
+        address: Address,
+        connection: Box<dyn Connection>,
+        round_trip: RoundTrip,
+        read: BytesMut,
+    ) -> Self {
         let ((from, to), out, heard) = (tokio::io::split(connection), BytesMut::new(), Instant::now());
-        Self { address, from, to, read, out, is_flushed: true, next: 0, heard, alone_since: None, ended: None }
+        let (recovered, alone_since, ended) = (None, None, None);
+        Self {
+            address,
+            round_trip,
+            from,
+            to,
+            read,
+            out,
+            is_flushed: true,
+            next: 0,
+            heard,
+            has_reported: false,
+            recovered,
+            alone_since,
+            ended,
+        }
     }
 
     /// Goes on with what the node's log lacks.
@@ -77,12 +99,17 @@ impl Link {
 
     /// Whether the node has stopped reporting.
     pub(crate) fn is_silent(&self) -> bool {
-        self.heard.elapsed() >= SILENT_AFTER
+        self.heard.elapsed() >= self.round_trip.silent_after()
+    }
+
+    /// Whether the connection is silent, or was a moment ago.
+    pub(crate) fn has_stalled(&self) -> bool {
+        self.is_silent() || self.recovered.is_some_and(|at| at.elapsed() < AFTER_SILENCE)
     }
 
     /// Whether the node plays the stream, but the other nodes may not receive it.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.alone_since.is_some_and(|since| since.elapsed() >= ALONE_AFTER)
+        self.alone_since.is_some_and(|since| since.elapsed() >= self.round_trip.cut_off_after())
     }
 
     /// Sends until the next report has come. Nothing is lost where this is dropped.
@@ -91,7 +118,11 @@ impl Link {
             while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
                 // The node's last word follows an empty line, or one that it broke off.
                 let Some(report) = Report::of_line(&self.read.split_to(end + 1)) else { continue };
-                self.heard = Instant::now();
+                // The wait for the first report is the node's claim, not a stall.
+                if self.is_silent() && self.has_reported {
+                    self.recovered = Some(Instant::now());
+                }
+                (self.heard, self.has_reported) = (Instant::now(), true);
                 self.alone_since = self.alone_since.or(Some(self.heard)).filter(|_| report.alone);
                 return Ok(report);
             }

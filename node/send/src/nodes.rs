@@ -17,10 +17,13 @@ pub(crate) struct Nodes {
     pub(crate) found: Vec<Address>,
     /// Where it was last.
     pub(crate) left: Option<SocketAddr>,
+    /// The address to stay at, because the fault may be in the sender's own line.
+    pub(crate) kept: Option<Address>,
 }
 
 impl Nodes {
-    /// In the order in which they are tried: the machine that was left comes last, under whichever address.
+    /// In the order in which they are tried: the address that is kept comes first, and otherwise the machine that was left comes
+    /// last, under whichever address.
     pub(crate) fn in_order(&self) -> Vec<Address> {
         let mut all: Vec<Address> = Vec::new();
         for node in self.told.iter().take(ADDRESSES_MAX).chain(&self.found) {
@@ -30,6 +33,10 @@ impl Nodes {
         }
         let left = self.told.iter().find(|node| Some(node.at) == self.left).map(|node| &node.host);
         all.sort_by_key(|node| Some(node.at) == self.left || Some(&node.host) == left);
+        if let Some(kept) = &self.kept {
+            all.retain(|node| node.at != kept.at);
+            all.insert(0, kept.clone());
+        }
         all
     }
 }
@@ -55,11 +62,14 @@ mod tests {
     #[test]
     fn each_address_is_tried_once_and_the_machine_that_was_left_last() {
         let node = |host: &str, n: u8| Address { host: host.into(), at: ([192, 0, 2, n], 80).into() };
-        let nodes = Nodes {
+        let mut nodes = Nodes {
             told: vec![node("one", 1), node("one", 11), node("two", 2)],
             found: vec![node("radio", 1), node("radio", 2), node("radio", 3)],
             left: Some(node("one", 1).at),
+            kept: None,
         };
         assert_eq!(nodes.in_order(), [node("two", 2), node("radio", 3), node("one", 1), node("one", 11)]);
+        nodes.kept = Some(node("one", 1));
+        assert_eq!(nodes.in_order(), [node("one", 1), node("two", 2), node("radio", 3), node("one", 11)]);
     }
 }

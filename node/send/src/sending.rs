@@ -33,10 +33,6 @@ const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
 const STALLED: Duration = Duration::from_secs(2);
 /// A mount that is in use for so long is another's, and not this sender's own by a connection that is about to end.
 const IN_USE_AFTER: Duration = Duration::from_secs(3);
-/// A node that has taken a stream's last frame has to live so long, for the others to have it too.
-const SETTLE: Duration = Duration::from_millis(300);
-/// How long it may take to close the connection then.
-const CLOSE_LIMIT: Duration = Duration::from_secs(1);
 /// How long the rest of a stream that has ended waits for a node, and after a stop.
 const REST_LIMIT: Duration = Duration::from_secs(30);
 const STOP_LIMIT: Duration = Duration::from_secs(3);
@@ -64,6 +60,8 @@ pub(crate) struct Sending {
     nodes: Nodes,
     link: Option<Link>,
     dialing: Work<Result<(Link, Report), Failure>>,
+    /// [`Dialer::requests`] when that began.
+    requests_before: u64,
     looking: Work<Result<Vec<Address>, String>>,
     backoff: Backoff,
     next_dial: Instant,
@@ -91,6 +89,7 @@ impl Sending {
             nodes: Nodes::default(),
             link: None,
             dialing: None,
+            requests_before: 0,
             backoff: Backoff::new(DIAL_EVERY.0, DIAL_EVERY.1),
             next_dial: Instant::now(),
             next_look_up: Instant::now() + LOOK_UP_EVERY,
@@ -149,6 +148,8 @@ impl Sending {
                 return Ok(());
             }
             Err(error) => {
+                // A node closes the connection when its fallback covers a long stall. That is no reason to leave it.
+                self.nodes.kept = self.link.as_ref().filter(|link| link.has_stalled()).map(|link| link.address.clone());
                 (self.link, self.whole_since, self.problem) = (None, None, format!("{}: {error}", self.node));
                 return Ok(());
             }
@@ -180,6 +181,7 @@ impl Sending {
                 link.resume(&mut stream.backlog, first.next);
                 self.reconnects += u64::from(std::mem::replace(&mut self.has_begun, true));
                 (self.nodes.left, self.node) = (Some(link.address.at), first.node.clone());
+                (self.nodes.kept, self.dialer.round_trip) = (None, link.round_trip);
                 (self.link, self.whole_since, self.problem) = (Some(link), None, String::new());
                 return self.take_report(Ok(first));
             }
@@ -216,19 +218,28 @@ impl Sending {
         let has_news = !stream.backlog.is_taken() || stream.fed.elapsed() < STALLED || stream.has_ended;
         let working = self.link.as_ref().filter(|link| !link.is_silent() || link.ended.is_some());
         let is_well = working.is_some_and(|link| !link.is_cut_off() || link.ended.is_some());
-        if working.is_none() && self.dialer.sender_options.needs_majority {
-            // Any node will do now.
-            (self.dialing, self.dialer.sender_options.needs_majority) = (None, false);
+        // The connection has recovered, or it has failed and any node will do now. A request that was sent is awaited, because
+        // it may have claimed the mount.
+        let is_outdated = is_well || (working.is_none() && self.dialer.sender_options.needs_majority);
+        if is_outdated && self.dialer.requests() == self.requests_before {
+            self.dialing = None;
         }
         if is_well || !has_news || self.dialing.is_some() || Instant::now() < self.next_dial {
             return;
         }
         let (is_live, needs_majority) = (self.kind != Kind::File, working.is_some());
+        let is_link_silent = self.link.is_some() && working.is_none();
         self.dialer.sender_options = SenderOptions { is_live, is_resumed: self.has_begun, needs_majority };
+        self.requests_before = self.dialer.requests();
+        if let Some(link) = &self.link {
+            self.nodes.kept = is_link_silent.then(|| link.address.clone());
+        }
         let is_other = |node: &Address| working.is_none_or(|link| link.address.at != node.at);
         match self.nodes.in_order().into_iter().filter(is_other).collect::<Vec<_>>() {
             nodes if nodes.is_empty() => self.look_up_again(),
-            nodes => self.dialing = Some(Box::pin(self.dialer.clone().dial(nodes, stream.station.clone()))),
+            nodes => {
+                self.dialing = Some(Box::pin(self.dialer.clone().dial(nodes, stream.station.clone(), is_link_silent)));
+            }
         }
     }
 
@@ -243,10 +254,11 @@ impl Sending {
             }
             self.close_stream();
         } else if let Some(link) = self.link.as_mut().filter(|_| is_taken && self.dialing.is_none()) {
+            let settle_time = link.round_trip.settle_time();
             match link.ended {
-                Some(at) if at.elapsed() >= CLOSE_LIMIT => self.close_stream(),
+                Some(at) if at.elapsed() >= link.round_trip.close_timeout() => self.close_stream(),
                 Some(_) => {}
-                None if link.heard() >= *self.whole_since.get_or_insert_with(Instant::now) + SETTLE => link.end(),
+                None if link.heard() >= *self.whole_since.get_or_insert_with(Instant::now) + settle_time => link.end(),
                 None => {}
             }
         }
@@ -256,7 +268,7 @@ impl Sending {
     fn close_stream(&mut self) {
         self.streams.close_first();
         // The next one may as well go there.
-        self.nodes.left = None;
+        (self.nodes.left, self.nodes.kept) = (None, None);
         (self.link, self.dialing, self.whole_since, self.has_begun) = (None, None, None, false);
     }
 

@@ -1,0 +1,50 @@
+//! Connections to a node, and HTTP requests on them.
+
+use std::{io, time::Duration};
+
+use autoradio_policy::{
+    relay::{AnswerHead, ForeignAnswer, parse_answer},
+    sender_messages::Address,
+};
+use bytes::BytesMut;
+use rustls::pki_types::ServerName;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::Instant,
+};
+
+use crate::{Options, link::Connection};
+
+/// Returns the connection, and how long its TCP handshake took.
+pub(crate) async fn connect(options: &Options, node: &Address) -> io::Result<(Box<dyn Connection>, Duration)> {
+    let began = Instant::now();
+    let socket = TcpStream::connect(node.at).await?;
+    let handshake = began.elapsed();
+    socket.set_nodelay(true)?;
+    let Some(tls) = &options.tls else { return Ok((Box::new(socket), handshake)) };
+    let name = ServerName::try_from(node.host.clone()).map_err(io::Error::other)?;
+    Ok((Box::new(tls.connect(name, socket).await?), handshake))
+}
+
+/// Returns the head of the response, and the bytes that came after it.
+pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) -> io::Result<(ForeignAnswer, BytesMut)> {
+    connection.write_all(head.as_bytes()).await?;
+    connection.flush().await?;
+    let mut read = BytesMut::new();
+    loop {
+        if connection.read_buf(&mut read).await? == 0 {
+            return Err(io::Error::other("it has closed the connection"));
+        }
+        match parse_answer(&read) {
+            AnswerHead::Incomplete => {}
+            AnswerHead::Whole { answer, body_offset } => return Ok((answer, read.split_off(body_offset))),
+            AnswerHead::Bad => return Err(io::Error::other("it speaks no HTTP; is it https://?")),
+        }
+    }
+}
+
+/// Whether a response comes from autoradio.
+pub(crate) fn is_node(response: &ForeignAnswer) -> bool {
+    response.header("server") == Some("autoradio")
+}

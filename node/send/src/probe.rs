@@ -1,0 +1,159 @@
+//! Finds out which nodes respond. A probe claims nothing, so it can be repeated and abandoned.
+
+use std::{io, sync::Arc, time::Duration};
+
+use autoradio_policy::sender_messages::Address;
+use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use crate::{
+    Options,
+    http::{connect, is_node, request},
+    link::Connection,
+    timeouts::RoundTrip,
+};
+
+/// Addresses that are probed at once, besides the first: two nodes with two addresses each.
+const PER_ROUND: usize = 4;
+/// Probes of an address that has not responded. TCP would repeat a lost first packet only after a second.
+const ATTEMPTS: u32 = 3;
+/// The shortest time between two rounds.
+const ROUND_EVERY: Duration = Duration::from_millis(250);
+
+/// A node that has responded, with a connection on which nothing has been sent.
+pub(crate) struct Reached {
+    pub(crate) connection: Box<dyn Connection>,
+    /// False for any other HTTP server.
+    pub(crate) is_node: bool,
+    pub(crate) round_trip: RoundTrip,
+}
+
+enum State {
+    Unknown,
+    Reached(Reached, Instant),
+    /// It has failed, or was returned by [`Probes::next`].
+    Done,
+}
+
+struct Candidate {
+    address: Address,
+    state: State,
+    started: u32,
+    failed: u32,
+}
+
+/// The probes of a list of addresses.
+pub(crate) struct Probes {
+    options: Arc<Options>,
+    /// Of the last connection.
+    round_trip: RoundTrip,
+    /// In order of preference.
+    candidates: Vec<Candidate>,
+    running: FuturesUnordered<BoxFuture<'static, (usize, io::Result<Reached>)>>,
+    next_round: Instant,
+    /// Why the last address has failed.
+    pub(crate) problem: Option<String>,
+}
+
+impl Probes {
+    pub(crate) fn new(options: Arc<Options>, addresses: Vec<Address>, round_trip: RoundTrip) -> Self {
+        let candidate = |address| Candidate { address, state: State::Unknown, started: 0, failed: 0 };
+        let (candidates, running) = (addresses.into_iter().map(candidate).collect(), FuturesUnordered::new());
+        Self { options, round_trip, candidates, running, next_round: Instant::now(), problem: None }
+    }
+
+    /// The best address that responds, each at most once. `None` when all have failed or were returned.
+    ///
+    /// An address is passed over only if it stays silent while a later one responds. When the sender's own line stalls, all
+    /// respond together afterwards, and the first is returned.
+    pub(crate) async fn next(&mut self) -> Option<(Address, Reached)> {
+        loop {
+            let preferred = self.candidates.iter().position(|it| !matches!(it.state, State::Done))?;
+            let due = |candidate: &Candidate| match &candidate.state {
+                State::Reached(reached, at) => Some(*at + self.round_trip.wait_after(reached.round_trip)),
+                State::Unknown | State::Done => None,
+            };
+            let best = self.candidates.iter().position(|it| due(it).is_some());
+            let due = self.candidates.iter().filter_map(due).min();
+            if best != Some(preferred) {
+                tokio::select! {
+                    // Responses first: they may have arrived while this process was paused.
+                    biased;
+                    () = self.advance() => continue,
+                    () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+                }
+            }
+            let candidate = self.candidates.get_mut(best?)?;
+            if let State::Reached(reached, _) = std::mem::replace(&mut candidate.state, State::Done) {
+                return Some((candidate.address.clone(), reached));
+            }
+        }
+    }
+
+    /// Keeps probing while `work` runs, so that the next node is ready if it fails.
+    pub(crate) async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = std::pin::pin!(work);
+        loop {
+            tokio::select! {
+                done = &mut work => return done,
+                () = self.advance() => {}
+            }
+        }
+    }
+
+    /// Waits for one result, or starts one round.
+    async fn advance(&mut self) {
+        tokio::select! {
+            biased;
+            Some((index, result)) = self.running.next() => self.record(index, result),
+            () = sleep_until(self.next_round) => self.start_round(),
+        }
+    }
+
+    fn record(&mut self, index: usize, result: io::Result<Reached>) {
+        let Some(candidate) = self.candidates.get_mut(index).filter(|it| matches!(it.state, State::Unknown)) else {
+            return;
+        };
+        match result {
+            Ok(reached) => candidate.state = State::Reached(reached, Instant::now()),
+            Err(error) => {
+                candidate.failed += 1;
+                if error.kind() != io::ErrorKind::TimedOut || candidate.failed == candidate.started {
+                    candidate.state = State::Done;
+                    self.problem = Some(format!("{}: {error}", candidate.address.host));
+                }
+            }
+        }
+    }
+
+    /// The first address is in every round that has another, so that both meet the line in the same state.
+    fn start_round(&mut self) {
+        self.next_round = Instant::now() + ROUND_EVERY.max(self.round_trip.0);
+        let is_open = |candidate: &Candidate| matches!(candidate.state, State::Unknown);
+        let mut round: Vec<_> = self.candidates.iter_mut().enumerate().filter(|(_, it)| is_open(it)).collect();
+        if round.iter().all(|(_, it)| it.started >= ATTEMPTS) {
+            return;
+        }
+        round.retain(|(index, it)| *index == 0 || it.started < ATTEMPTS);
+        round.sort_by_key(|(index, it)| (*index > 0, it.started));
+        for (index, candidate) in round.into_iter().take(1 + PER_ROUND) {
+            candidate.started += 1;
+            let probe =
+                timeout(self.round_trip.probe_timeout(), probe(self.options.clone(), candidate.address.clone()));
+            self.running.push(Box::pin(async move { (index, probe.await.unwrap_or_else(|late| Err(late.into()))) }));
+        }
+    }
+}
+
+/// The kernel accepts connections for a frozen process too, so a request is made on a second connection.
+async fn probe(options: Arc<Options>, address: Address) -> io::Result<Reached> {
+    let ask = async {
+        let (mut connection, handshake) = connect(&options, &address).await?;
+        let began = Instant::now();
+        let (response, _) = request(&mut connection, "OPTIONS * HTTP/1.0\r\n\r\n").await?;
+        Ok((is_node(&response), handshake.min(began.elapsed())))
+    };
+    let ((connection, handshake), (is_node, exchange)) = tokio::try_join!(connect(&options, &address), ask)?;
+    // The shortest of three samples, because a lost packet or a stall lengthens any one of them.
+    Ok(Reached { connection, is_node, round_trip: RoundTrip(handshake.min(exchange)) })
+}

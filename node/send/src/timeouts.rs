@@ -1,0 +1,80 @@
+//! The sender's timeouts, which grow with the round trip to a node.
+
+use std::time::Duration;
+
+use autoradio_policy::sender_messages::REPORT_EVERY_MS;
+
+/// Three reports and a half.
+const SILENT: Duration = Duration::from_millis(REPORT_EVERY_MS * 7 / 2);
+/// A node may report for a moment that it has no majority during an election.
+const ALONE: Duration = Duration::from_millis(300);
+/// Covers jitter, and a machine that is busy.
+const PREFERENCE: Duration = Duration::from_millis(150);
+/// The first packet, its retransmission after a second, and a short request.
+const PROBE: Duration = Duration::from_millis(2_500);
+/// A node may have to wait for an election, and for the other nodes' logs.
+const ADMISSION: Duration = Duration::from_secs(7);
+/// The time in which a node passes a frame on to the others.
+const SETTLE: Duration = Duration::from_millis(300);
+const CLOSE: Duration = Duration::from_secs(1);
+
+/// The measured round trip to a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RoundTrip(pub(crate) Duration);
+
+impl RoundTrip {
+    /// After this time without a report, the nodes are probed. TCP repairs one lost packet within it.
+    pub(crate) fn silent_after(self) -> Duration {
+        SILENT + self.0
+    }
+
+    /// A node that has reported no majority for this long is left for one that has a majority.
+    pub(crate) fn cut_off_after(self) -> Duration {
+        ALONE + self.0 * 2
+    }
+
+    /// How long a preferred node is waited for after `other` has responded. A probe takes two round trips.
+    pub(crate) fn wait_after(self, other: Self) -> Duration {
+        PREFERENCE + self.0.saturating_sub(other.0) * 2
+    }
+
+    /// For connecting, TLS and one request.
+    pub(crate) fn probe_timeout(self) -> Duration {
+        PROBE + self.0 * 4
+    }
+
+    /// From the request to the first report.
+    pub(crate) fn admission_timeout(self) -> Duration {
+        ADMISSION + self.0 * 8
+    }
+
+    /// How long a node must live after a stream's last frame, so that the other nodes have that frame too.
+    pub(crate) fn settle_time(self) -> Duration {
+        SETTLE + self.0 * 2
+    }
+
+    /// For closing the connection after that.
+    pub(crate) fn close_timeout(self) -> Duration {
+        CLOSE + self.0 * 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ms(ms: u64) -> RoundTrip {
+        RoundTrip(Duration::from_millis(ms))
+    }
+
+    #[test]
+    fn dead_node_is_left_within_half_a_second_on_a_lan() {
+        assert_eq!((ms(0).silent_after() + ms(0).wait_after(ms(0))).as_millis(), 500);
+    }
+
+    #[test]
+    fn distant_node_is_not_left_because_a_near_one_responds_sooner() {
+        let waits = [(300, 10), (300, 300), (10, 300)].map(|(own, other)| ms(own).wait_after(ms(other)).as_millis());
+        assert_eq!(waits, [730, 150, 150]);
+    }
+}
