@@ -51,6 +51,7 @@ pub mod sender_messages;
 pub mod settings;
 pub mod status_json;
 pub mod status_line;
+pub mod tail_timeouts;
 pub mod takeover;
 mod target;
 mod task_assignment;

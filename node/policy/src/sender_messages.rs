@@ -11,7 +11,7 @@ use url::Url;
 use crate::{
     ClusterView,
     balance::url_path,
-    fitness::fitness,
+    fitness::{fitness, is_prompt},
     head::{MAX_ICE_VALUE_BYTES, RequestHead, basic_authorization, bounded_text},
     route::STREAM_PREFIX,
 };
@@ -60,6 +60,14 @@ impl SenderOptions {
 pub fn may_be_cut_off(view: &ClusterView) -> bool {
     let others = view.voters.iter().filter(|voter| **voter != view.me).count();
     !view.quorum && others > view.voters.len() / 2
+}
+
+/// Whether a sender should look for a node with a majority. During an election a node has no majority either, but it still
+/// receives the reports of most voters, and they receive its frames.
+#[must_use]
+pub fn should_be_left(view: &ClusterView) -> bool {
+    let reached = view.voters.iter().filter(|voter| **voter == view.me || is_prompt(view, **voter)).count();
+    may_be_cut_off(view) && reached <= view.voters.len() / 2
 }
 
 /// What a sender asks for.
@@ -137,7 +145,7 @@ pub struct Report {
     /// Whether another source is heard now.
     #[serde(skip_serializing_if = "is_default")]
     pub waits: bool,
-    /// Whether the node may be cut off from a majority ([`may_be_cut_off`]).
+    /// Whether the node may be cut off from a majority ([`should_be_left`]).
     #[serde(skip_serializing_if = "is_default")]
     pub alone: bool,
     /// The node's name, in the first report.
@@ -188,11 +196,16 @@ impl Address {
     }
 }
 
-/// Where nodes take sources, with TLS or without: the fit ones first.
+/// Where nodes take sources, with TLS or without, best first for a sender of `mount`: healthy nodes, and among them those whose
+/// log has reached `recent` (an epoch and a sequence number), and then those that have a log. They have the least to fetch.
 #[must_use]
-pub fn addresses(view: &ClusterView, is_secure: bool) -> Vec<Address> {
+pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
     let mut members: Vec<_> = view.catalog.members.values().collect();
-    members.sort_by_key(|member| fitness(view, member.id).is_err());
+    members.sort_by_cached_key(|member| {
+        let log = view.loads.get(&member.id).and_then(|heard| heard.load.mounts.get(mount)).filter(|log| log.live);
+        let lags = log.is_none_or(|log| Some((log.epoch, log.seq)) < recent);
+        (fitness(view, member.id).is_err(), lags, log.is_none())
+    });
     let place = |member: &Member| {
         if !is_secure {
             return Some((member.name.clone(), member.public.http_port)).filter(|(_, port)| *port > 0);
@@ -243,6 +256,16 @@ mod tests {
     }
 
     #[test]
+    fn election_is_no_reason_to_leave_a_node() {
+        let mut it = Example::nodes(3);
+        it.view.quorum = false;
+        it.heard(2).age_ms = 60_000;
+        assert!(!should_be_left(&it.view));
+        it.heard(3).age_ms = 60_000;
+        assert!(should_be_left(&it.view));
+    }
+
+    #[test]
     fn reports_are_short_and_bear_what_later_versions_add() {
         let report = Report { next: Some(0), ..Report::default() };
         assert_eq!(report.line(), b"{\"next\":0}\n");
@@ -258,9 +281,24 @@ mod tests {
         }
         it.member(1).drained = true;
         it.load(2).https.url = "https://two.radio.test".into();
-        let told: Vec<_> = addresses(&it.view(), false).iter().map(|node| node.at.to_string()).collect();
+        let told: Vec<_> =
+            addresses(&it.view(), false, &name("/a"), None).iter().map(|node| node.at.to_string()).collect();
         assert_eq!(told, ["192.0.2.2:80", "192.0.2.3:80", "192.0.2.1:80"]);
         let two = Address { host: "two.radio.test".into(), at: "192.0.2.2:443".parse().unwrap() };
-        assert_eq!(addresses(&it.view(), true), [two]);
+        assert_eq!(addresses(&it.view(), true, &name("/a"), None), [two]);
+    }
+
+    #[test]
+    fn nodes_that_lag_or_have_no_log_come_last() {
+        let mut it = Example::nodes(4);
+        for id in 1..=4 {
+            let public = &mut it.member(id).public;
+            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
+        }
+        it.on_air("/a", 4, 7, 900, &[2, 3, 4]);
+        it.log("/a", 2, 7, 100);
+        let told = addresses(&it.view(), false, &name("/a"), Some((7, 800)));
+        let told: Vec<_> = told.iter().map(|node| node.at.ip().to_string()).collect();
+        assert_eq!(told, ["192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
     }
 }

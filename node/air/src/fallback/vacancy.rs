@@ -12,6 +12,8 @@ use crate::{context::Context, onair::LiveMount};
 const ASK_TIME: Duration = Duration::from_millis(700);
 /// A source that has just gone on air is given this long for its first frames.
 const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
+/// The same for `radioctl send`, which resends what listeners lack. From another continent that takes several round trips.
+const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 /// The deficit at which a fallback is taken over from a node that may have died, besides the length of a frame.
 const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 
@@ -91,9 +93,11 @@ impl Vacancy {
         // The clock of a log that lags says nothing about the mount.
         let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
         let deficit = current.and_then(|live| live.deficit());
+        let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
+        let start_time = if is_sender { NEW_SENDER_TIME } else { NEW_SOURCE_TIME };
         let cause = match (source, catalog.origins.get(name)) {
             // It is making its claim, or has yet to repay the deficit that it found.
-            (Some(source), _) if source.epoch == 0 || source.held_for < NEW_SOURCE_TIME => return None,
+            (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // In FLAC, silence takes no bytes.
             (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,

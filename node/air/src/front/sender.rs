@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use autoradio_machine::MountName;
 use autoradio_policy::{
     forwarded::Client,
-    sender_messages::{REPORT_EVERY_MS, Report, addresses, may_be_cut_off},
+    sender_messages::{REPORT_EVERY_MS, Report, addresses, should_be_left},
 };
 use autoradio_text::Title;
 use autoradio_watched::Watched;
@@ -21,8 +21,8 @@ use crate::{
     origin::{Body, Ended, Pump, release},
 };
 
-/// Of so many reports one names the nodes: ten seconds.
-const NODES_EVERY: u64 = 10_000 / REPORT_EVERY_MS;
+/// One in this many reports names the nodes, if their order has changed. Two seconds are longer than load reports lag.
+const NODES_EVERY: u64 = 2_000 / REPORT_EVERY_MS;
 
 /// Pumps until the connection ends. It is not handed to the next process: the sender comes back by itself.
 pub(super) async fn run(
@@ -32,6 +32,11 @@ pub(super) async fn run(
     (mut pump, mut body): (Pump, Body),
     (titles, reports): (mpsc::Receiver<Title>, watch::Receiver<Report>),
 ) -> Result<(), FrontError> {
+    if pump.would_repeat() {
+        // Without a first report, every release of the sender tries the next node. That one takes this claim over.
+        tracing::info!(%mount, from = %client.address, "sender refused: another node has more of its stream");
+        return Ok(());
+    }
     let counted = ctx.handover.stream();
     let (mut read, write) = tokio::io::split(&mut stream);
     let ended = tokio::select! {
@@ -39,7 +44,7 @@ pub(super) async fn run(
         () = ctx.handover.frozen.cancelled() => Ended::Stopped,
         // Each frame that came is to be in the log, also where nothing can be said to the sender any more.
         ended = pump.run(&mut read, &mut body, titles) => ended,
-        error = report(ctx, &client, &reports, write) => Ended::Broke(error.into()),
+        error = report(ctx, (&mount, &client), &reports, write) => Ended::Broke(error.into()),
     };
     let (epoch, is_on_air, from) = (pump.epoch(), pump.is_on_air(), client.address);
     drop((pump, counted));
@@ -67,21 +72,26 @@ pub(super) async fn run(
 /// Reports until the connection breaks, which TCP sees to where nothing is taken.
 async fn report(
     ctx: &Context,
-    client: &Client,
+    (mount, client): (&MountName, &Client),
     reports: &watch::Receiver<Report>,
     mut to: impl AsyncWrite + Unpin,
 ) -> io::Error {
     let mut ticks = interval(Duration::from_millis(REPORT_EVERY_MS));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut count = 0;
+    let (mut count, mut named, mut recent) = (0, Vec::new(), None);
     loop {
         ticks.tick().await;
-        let mut report = Report { alone: may_be_cut_off(&ctx.view.now()), ..reports.value() };
+        let mut report = Report { alone: should_be_left(&ctx.view.now()), ..reports.value() };
         if count % NODES_EVERY == 0 {
             let view = ctx.view.now();
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();
+            let newest = ctx.on_air.get(mount).and_then(|live| live.newest()).map(|at| (at.epoch, at.seq));
+            let nodes = addresses(&view, client.is_secure, mount, std::mem::replace(&mut recent, newest));
             // Behind a proxy the nodes' own addresses lead nowhere.
-            report.nodes = if client.is_proxied { Vec::new() } else { addresses(&view, client.is_secure) };
+            if !client.is_proxied && nodes != named {
+                named.clone_from(&nodes);
+                report.nodes = nodes;
+            }
         }
         count += 1;
         if let Err(error) = async { to.write_all(&report.line()).await.and(to.flush().await) }.await {

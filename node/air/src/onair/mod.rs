@@ -21,6 +21,6 @@ pub(crate) use hls_window::{Listed, Window};
 pub use isolation::Isolation;
 pub(crate) use live::{Cursor, LineId, Next, WaitingSource, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
-pub use peer_queries::Elsewhere;
+pub use peer_queries::{Elsewhere, Tail};
 pub use registry::OnAir;
 pub use shows::Shows;

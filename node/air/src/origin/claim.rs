@@ -29,10 +29,11 @@ use crate::{
 const TRIES: usize = 3;
 /// Before a holder that did not answer is asked again.
 const ASK_EVERY: Duration = Duration::from_millis(100);
-/// How long a holder whose source has left it is waited for: a LAN answers in a millisecond, another continent in 300.
-const FORMER_LIMIT: Duration = Duration::from_millis(300);
 /// A claim that the store has not taken in this time becomes provisional. It is less than what listeners have left by then.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The same for a sender that has moved. It has left the holder, so no rival needs to be ordered, and it must be on air before
+/// the fallback is due. A LAN stores the claim within this time.
+const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -52,8 +53,8 @@ pub(crate) struct Held {
     pub(crate) epoch: u64,
     /// Below feature level 4, the lease without which the claim is lost.
     pub(crate) lease: Option<LeaseId>,
-    /// The holder before, unless it is known to live, and how long it is still to be waited for.
-    pub(crate) gone: Option<(NodeId, Duration)>,
+    /// The node whose claim it has replaced, which may be this one.
+    pub(crate) former: Option<NodeId>,
 }
 
 /// Claims mounts for this node. Cheap to clone.
@@ -121,10 +122,13 @@ pub(crate) async fn claim(
             Decision::AskAgain => continue,
         }
         let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
-        match tokio::join!(record(claims, live, origin, replaces), gone(claims, live, present.as_ref(), origin)) {
-            (Ok((epoch, lease)), gone) => return Ok(Held { epoch, lease, gone }),
-            (Err(StoreError::Changed), _) => {}
-            (Err(error), _) => return Err(Refuse::Busy(error.to_string())),
+        let holder = present.as_ref().map(|claim| &claim.origin);
+        let has_moved = holder.is_some_and(|holder| has_moved(holder, origin));
+        match record(claims, live, origin, replaces, if has_moved { MOVED_STORE_TIMEOUT } else { STORE_TIMEOUT }).await
+        {
+            Ok((epoch, lease)) => return Ok(Held { epoch, lease, former: holder.map(|holder| holder.node) }),
+            Err(StoreError::Changed) => {}
+            Err(error) => return Err(Refuse::Busy(error.to_string())),
         }
     }
     Err(Refuse::MountInUse)
@@ -136,6 +140,7 @@ async fn record(
     live: &LiveMount,
     origin: &Origin,
     replaces: u64,
+    store_timeout: Duration,
 ) -> Result<(u64, Option<LeaseId>), StoreError> {
     let (ctx, raft, mount) = (claims.context(), &claims.context().raft, live.name());
     if !claims.may_be_provisional() {
@@ -146,7 +151,7 @@ async fn record(
     let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
     let stored = tokio::select! {
         biased;
-        () = until_informed(raft, || !raft.has_majority() || began.elapsed() >= STORE_TIMEOUT) => Err(StoreError::NoMajority),
+        () = until_informed(raft, || !raft.has_majority() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
         stored = store(raft, mount, &origin, replaces) => stored,
     };
     match stored {
@@ -177,25 +182,6 @@ async fn record(
 async fn until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
     while !(raft.claims().is_informed() && condition()) {
         sleep(POLL_EVERY).await;
-    }
-}
-
-/// What [`Held::gone`] says. Where a sender has moved, nobody has asked the holder yet: that is done while the claim is made, which
-/// may take an election, and not after it.
-async fn gone(
-    claims: &Claims,
-    live: &LiveMount,
-    present: Option<&Claim>,
-    newcomer: &Origin,
-) -> Option<(NodeId, Duration)> {
-    let holder = &present.filter(|claim| claim.origin.node != newcomer.node)?.origin;
-    if !has_moved(holder, newcomer) {
-        return Some((holder.node, FORMER_LIMIT));
-    }
-    match timeout(FORMER_LIMIT, claims.elsewhere().ask_holder(holder.node, live)).await {
-        Ok(HolderAnswer::Answered { .. }) => None,
-        Ok(_) => Some((holder.node, FORMER_LIMIT)),
-        Err(_) => Some((holder.node, Duration::ZERO)),
     }
 }
 

@@ -10,7 +10,7 @@ use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Claims, Held, Urgency, claim, timeline};
-use crate::onair::{LiveMount, SourceHandle};
+use crate::onair::{LiveMount, SourceHandle, Tail};
 
 /// How long a holder that lost its lease tries to claim the mount anew: after a pause of its process it has to find the cluster
 /// first, and get another lease. Meanwhile nothing of its source goes out.
@@ -45,6 +45,7 @@ pub(crate) struct Writer {
     handle: SourceHandle,
     origin: Origin,
     held: Held,
+    would_repeat: bool,
     /// Once it is known what comes.
     splicer: Option<Splicer>,
     /// From its first frame on.
@@ -66,8 +67,13 @@ impl Writer {
         origin: Origin,
         held: Held,
     ) -> Self {
-        claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.gone).await;
-        live.fence(held.epoch);
+        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.former).await;
+        // A sender that comes back to this node has found no better one.
+        let has_moved_here = origin.sender.is_some_and(|sender| sender.turn > 0) && held.former != Some(origin.node);
+        let would_repeat = tail == Tail::Incomplete && has_moved_here;
+        if !would_repeat {
+            live.fence(held.epoch);
+        }
         live.set_needs_merge(false);
         handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
@@ -77,6 +83,7 @@ impl Writer {
             handle,
             origin,
             held,
+            would_repeat,
             splicer: None,
             segmenter: None,
             title: None,
@@ -88,6 +95,12 @@ impl Writer {
 
     pub(crate) fn epoch(&self) -> u64 {
         self.held.epoch
+    }
+
+    /// Whether its sender would resend frames that other nodes have played. The log still accepts those frames from them until
+    /// the epoch begins.
+    pub(crate) fn would_repeat(&self) -> bool {
+        self.would_repeat
     }
 
     /// Has the claim made anew, if this is higher than its priority.

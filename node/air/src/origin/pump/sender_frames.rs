@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::{sync::watch, time::Instant};
 
 use super::{Ended, Junk, Pump};
-use crate::origin::{BodyError, writer::Count};
+use crate::origin::{BodyError, Writer, writer::Count};
 
 /// What a pump knows of such a source.
 pub(super) struct Numbering {
@@ -53,6 +53,11 @@ impl Pump {
         // All that it kept while its line was away comes at once; held up, it would have no room for the next time.
         self.pace.make_up();
         Some(told)
+    }
+
+    /// Whether the sender must continue at another node, whose log is longer than this one.
+    pub(crate) fn would_repeat(&self) -> bool {
+        self.writer.as_ref().is_some_and(Writer::would_repeat)
     }
 
     /// Whether the connection ends when the source has to give way. A sender reconnects, and a file then resumes where the log ends.

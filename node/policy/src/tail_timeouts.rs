@@ -1,0 +1,60 @@
+//! How long a node that claims a mount waits for other nodes, by its round trip to each.
+
+use std::time::Duration;
+
+/// What a busy machine may need to respond.
+const RESPONSE_TIME: Duration = Duration::from_millis(300);
+/// A holder is given at least this long, because it may lose its mount.
+const HOLDER_MIN: Duration = Duration::from_millis(500);
+/// The longest wait for a busy node on a LAN. The source waits meanwhile.
+const BUSY_MAX: Duration = Duration::from_secs(2);
+/// A request and its response, a retransmission, and the wait before it.
+const ROUND_TRIPS_WITH_LOSS: u32 = 4;
+
+/// For a node that is probably dead: the previous holder, or one whose reports have stopped. Every failover takes this long.
+#[must_use]
+pub fn suspect(round_trip: Duration) -> Duration {
+    RESPONSE_TIME + round_trip * 3 / 2
+}
+
+/// For one request to the holder about its source.
+#[must_use]
+pub fn holder(round_trip: Duration) -> Duration {
+    suspect(round_trip).max(HOLDER_MIN)
+}
+
+/// For a node whose reports arrive. It may have frames that no other node has, so the wait is as long as the audio that
+/// listeners have `buffered` allows, and always outlasts a lost packet.
+#[must_use]
+pub fn reachable(round_trip: Duration, buffered: Duration) -> Duration {
+    buffered.min(BUSY_MAX).max(RESPONSE_TIME + round_trip * ROUND_TRIPS_WITH_LOSS)
+}
+
+/// For fetching the frames that this node lacks.
+#[must_use]
+pub fn fetch(round_trip: Duration) -> Duration {
+    BUSY_MAX + round_trip * ROUND_TRIPS_WITH_LOSS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn all_ms(round_trip_ms: u64, buffered_ms: u64) -> [u128; 4] {
+        let [round_trip, buffered] = [round_trip_ms, buffered_ms].map(Duration::from_millis);
+        [suspect(round_trip), holder(round_trip), reachable(round_trip, buffered), fetch(round_trip)]
+            .map(|timeout| timeout.as_millis())
+    }
+
+    #[test]
+    fn timeouts_grow_with_the_round_trip() {
+        assert_eq!(all_ms(0, 0), [300, 500, 300, 2_000]);
+        assert_eq!(all_ms(300, 0), [750, 750, 1_500, 3_200]);
+    }
+
+    #[test]
+    fn only_a_reachable_node_is_given_what_listeners_have_buffered() {
+        assert_eq!(all_ms(0, 1_200), [300, 500, 1_200, 2_000]);
+        assert_eq!(all_ms(0, 9_000), [300, 500, 2_000, 2_000]);
+    }
+}
