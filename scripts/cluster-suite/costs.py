@@ -1,0 +1,32 @@
+"""The measured costs from which docs/sizing.md is computed.
+
+After changing one, run `scripts/bench-cluster sizing --write`.
+"""
+
+# Printed by `scripts/bench-cluster single`, in the row without a source.
+IDLE_CPU_PERCENT = 0.9
+IDLE_MEMORY_MB = 35
+
+# Printed by `scripts/bench-cluster mounts`, below its table.
+# A stream is a mount that a node receives, or a copy that it sends to another node.
+STREAM_CPU_PERCENT = 0.021
+# What a mount of 32 kbit/s takes on each node that holds it.
+MOUNT_MEMORY_MB = 0.43
+
+# Printed by `scripts/bench-cluster growth`, below its tables.
+# What a node sends to each other node while no mount is on air.
+PEER_KBIT_PER_S = 12
+PEER_CPU_PERCENT = 0.1
+PEER_MEMORY_MB = 0.3
+# Bytes between nodes per byte of a copy of 128 kbit/s, with headers and acknowledgements.
+COPY_OVERHEAD = 1.15
+
+# Printed by `scripts/bench`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB. HLS takes 1.9 times the CPU.
+LISTENER_CPU_PERCENT = 0.00135
+LISTENER_MEMORY_MB = 0.00125
+HLS_CPU_FACTOR = 1.9
+
+# Not measured. A full Ethernet frame with its gap takes 1,538 bytes and carries 1,448.
+LISTENER_OVERHEAD = 1538 / 1448
+# A node keeps this much audio of each mount (docs/limits.md), so a higher bit rate needs more memory.
+LOG_SECONDS = 40

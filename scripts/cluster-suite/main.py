@@ -1,0 +1,83 @@
+"""Benchmarks of whole clusters on the testbed. Each scenario prints its figures as a Markdown table.
+
+AUTORADIO_BIN_DIR names a folder with autoradio-node and radioctl, and AUTORADIO_SIMULATION the program of
+node/policy/examples/sizing.rs; otherwise they are built. AUTORADIO_TESTBED_LOGS names a folder for the nodes' logs.
+"""
+
+import argparse
+from collections.abc import Callable
+
+import growth
+import mount_cost
+import off_air
+import sizing
+import unequal
+import wide_area
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        prog="scripts/bench-cluster", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    scenarios = parser.add_subparsers(required=True, metavar="SCENARIO")
+
+    def scenario(run: Callable[[argparse.Namespace], None], summary: str, seconds: int = 0) -> Callable[..., object]:
+        name, formatter = run.__name__.replace("_", "-"), argparse.ArgumentDefaultsHelpFormatter
+        options = scenarios.add_parser(name, help=summary, description=summary, formatter_class=formatter)
+        options.set_defaults(run=run)
+        if seconds:
+            options.add_argument("--seconds", type=float, default=seconds, help="length of each measurement")
+        return options.add_argument
+
+    option = scenario(wide_area.election, "time until a new leader is elected, by round trip")
+    option("--rtt", type=float, nargs="+", default=[0, 150, 260, 400], help="round trips in ms")
+    option("--rounds", type=int, default=2, help="elections per round trip")
+    option("--far-one", action="store_true", help="only host3 is distant")
+
+    option = scenario(wide_area.loss, "mounts that are heard across distant, lossy links", seconds=20)
+    option("--mounts", type=int, default=100, help="of 32 kbit/s")
+    option("--rtt", type=float, default=150, help="round trip in ms")
+    option("--loss", type=float, default=1, help="per cent in each direction")
+
+    option = scenario(wide_area.send, "frames that radioctl send loses or repeats while nodes die", seconds=16)
+    option("--rtt", type=float, default=150, help="round trip in ms, between the nodes and to the studio")
+    option("--loss", type=float, default=1, help="per cent in each direction")
+    option("--stall", type=float, default=0, help="seconds for which the studio's line stalls, every 15 s")
+    roles = ["follower", "leader"]
+    option("--deaths", nargs="*", choices=roles, default=roles, help="nodes that lose power, in order")
+
+    option = scenario(unequal.unequal, "listeners of a small node among large ones", seconds=15)
+    option("--listeners", type=int, default=600, help="of 128 kbit/s; they arrive within --seconds")
+
+    option = scenario(growth.growth, "copies per node and traffic by cluster size, beside the simulation", seconds=8)
+    option("--sizes", type=int, nargs="+", choices=range(3, 51), metavar="N", default=[3, 12, 25], help="3 to 50")
+    option("--mounts", type=int, default=24, help="of the second workload")
+
+    option = scenario(off_air.no_source, "traffic between nodes for mounts that have lost their source", seconds=8)
+    option("--nodes", type=int, default=6, help="cluster size")
+    option("--mounts", type=int, default=50, help="each with a listener at every node")
+
+    option = scenario(mount_cost.mounts, "CPU, memory and traffic of mounts on air, beside Icecast", seconds=15)
+    option("--mounts", type=int, default=1000, help="of 32 kbit/s")
+    writes = list(mount_cost.WRITE_INTERVALS_S)
+    option("--writes", nargs="+", choices=writes, default=writes, help="how often a source writes")
+    option("--warm-up", type=float, default=42, help="seconds before the nodes are measured, for their logs to fill")
+
+    scenario(mount_cost.single, "CPU of one node with one source and no listeners", seconds=10)
+
+    option = scenario(off_air.off_air, "CPU and memory of mounts that are only configured", seconds=20)
+    option("--mounts", type=int, default=10_000, help="of each kind")
+    option("--nodes", type=int, default=1, help="cluster size")
+    option("--kinds", nargs="+", choices=off_air.KINDS, default=off_air.KINDS[:-1], help="file mounts go on air")
+    option("--icecast", action="store_true", help="each node runs its Icecast")
+    option("--commands", action="store_true", help="also measure radioctl's commands and the HTTP pages")
+
+    option = scenario(sizing.sizing, "the simulated tables of docs/sizing.md; starts no nodes")
+    option("--write", action="store_true", help="replace the tables in docs/sizing.md")
+
+    options = parser.parse_args()
+    options.run(options)
+
+
+if __name__ == "__main__":
+    main()

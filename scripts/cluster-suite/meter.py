@@ -1,0 +1,59 @@
+"""CPU time, memory and traffic of processes, read from /proc, and tables to print them in."""
+
+import os
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster import Cluster
+
+
+@dataclass(frozen=True)
+class Usage:
+    cpu_percent: float
+    memory_mb: float
+    # Sent to other nodes, with Ethernet, IP and TCP headers.
+    peer_bytes_per_s: float
+
+
+def cpu_s(pid: int) -> float:
+    """The process's CPU-time clock counts nanoseconds, and includes threads that have ended."""
+    # The clock id that clock_getcpuclockid(3) returns on Linux.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def memory_mb(pid: int) -> float:
+    resident_pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+    return resident_pages * os.sysconf("SC_PAGESIZE") / 1e6
+
+
+def peer_bytes(pid: int) -> int:
+    line = next(line for line in Path(f"/proc/{pid}/net/dev").read_text().splitlines() if "cluster:" in line)
+    return int(line.split(":")[1].split()[8])
+
+
+def measure_processes(pids: Iterable[int], seconds: float) -> list[Usage]:
+    before = [(pid, cpu_s(pid), peer_bytes(pid)) for pid in pids]
+    start = time.monotonic()
+    time.sleep(seconds)
+    elapsed = time.monotonic() - start
+    return [
+        Usage(100 * (cpu_s(pid) - cpu) / elapsed, memory_mb(pid), (peer_bytes(pid) - sent) / elapsed)
+        for pid, cpu, sent in before
+    ]
+
+
+def measure(cluster: Cluster, seconds: float) -> list[Usage]:
+    """In the order of the hosts."""
+    return measure_processes((process.pid for process in cluster.processes.values()), seconds)
+
+
+def row(*cells: object) -> None:
+    print("|", " | ".join(map(str, cells)), "|")
+
+
+def header(*names: str) -> None:
+    print()
+    row(*names)
+    print("|---" * len(names) + "|")
