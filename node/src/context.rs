@@ -5,6 +5,7 @@ use std::sync::Arc;
 use autoradio_air::{Reporter, onair::OnAir};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
+use autoradio_policy::bandwidth::Limit;
 use autoradio_process::connection_limits::Fair;
 use autoradio_process::supervisor::Lasting;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -66,6 +67,10 @@ impl Context {
             on_air: OnAir::default(),
             handover: Arc::default(),
             listener_places: Fair::new(usize::try_from(config.air().max_clients).unwrap_or(usize::MAX)),
+            bandwidth: autoradio_air::Bandwidth::new(Limit {
+                mbit_per_s: config.bwlimit_mbit_per_s,
+                is_guess: config.detected.bwlimit_is_guess,
+            }),
             hls: autoradio_air::HlsListeners::default(),
             transcoders: autoradio_air::Transcoders::default(),
             rendition_formats: autoradio_air::RenditionFormats::default(),

@@ -30,6 +30,7 @@ pub struct Metrics {
     pub life: Life,
     reports: AtomicU64,
     sent_rate: Mutex<RateMeter>,
+    replication_rate: Mutex<RateMeter>,
     device_rate: Mutex<RateMeter>,
 }
 
@@ -44,6 +45,7 @@ impl Default for Metrics {
             life: Life::default(),
             reports: AtomicU64::new(0),
             sent_rate: Mutex::default(),
+            replication_rate: Mutex::default(),
             device_rate: Mutex::default(),
         };
         metrics.register();
@@ -70,6 +72,12 @@ impl Metrics {
     pub(crate) fn sent_rate(&self) -> u64 {
         let mut meter = self.sent_rate.lock().expect("nothing panics while it holds the meter");
         meter.rate(self.life.uptime(), self.air.sent_bytes_total.get())
+    }
+
+    /// The same of the audio that is sent to other nodes.
+    pub(crate) fn replication_rate(&self) -> u64 {
+        let sent = self.air.fabric_sent_bytes_total.get();
+        self.replication_rate.lock().expect("nothing panics while it holds the meter").rate(self.life.uptime(), sent)
     }
 
     /// The same of all that a network device sends, whoever on this machine sends it.

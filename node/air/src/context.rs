@@ -10,7 +10,9 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, v
 use autoradio_process::{connection_limits::Fair, open_files::Places, supervisor::Lasting};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{HlsListeners, HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders};
+use crate::{
+    Bandwidth, HlsListeners, HttpsPorts, Metrics, Reporter, handover::Handover, onair::OnAir, transcoders::Transcoders,
+};
 
 /// Whether and how to run a program that is not ours.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -70,6 +72,8 @@ pub struct Context {
     pub on_air: OnAir,
     /// The places for listeners, of every kind.
     pub listener_places: Fair,
+    /// The bandwidth that they need.
+    pub bandwidth: Bandwidth,
     /// Who listens to them by HLS.
     pub hls: HlsListeners,
     /// Its listeners and sources, on their way to the next process.

@@ -10,14 +10,20 @@ use std::{
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::hls::SEGMENT_S;
 use autoradio_policy::hls::{Seats, household_of};
+use autoradio_process::connection_limits::{Fair, Share};
 use autoradio_proto::peer::{Fetch, ListenerInfo, ListenersReply};
 use tokio::time::Instant;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
-use crate::onair::{OnAir, PAGE, Window};
+use crate::{
+    bandwidth::Reservation,
+    onair::{OnAir, PAGE, Window},
+};
 
 /// Who has fetched nothing for so long has gone: his player has run dry.
 const GONE_AFTER: Duration = Duration::from_secs(3 * SEGMENT_S);
+/// A player fetches its first segment right after its first playlist. One that has not in this time only reads playlists.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
 /// Players try again for half a minute when they are refused, then give up.
 const KICKED_FOR: Duration = Duration::from_secs(60);
 /// A window that nobody looks at is kept so long.
@@ -29,20 +35,38 @@ const ENTRIES_MAX: usize = 100_000;
 type Key = (MountName, u64);
 
 /// HLS's listeners, and the windows that they look at. Cheap to clone.
-#[derive(Clone, Default)]
-pub struct HlsListeners(Arc<Mutex<Tables>>);
+#[derive(Clone)]
+pub struct HlsListeners {
+    tables: Arc<Mutex<Tables>>,
+    arrival_slots: Fair,
+}
+
+impl Default for HlsListeners {
+    fn default() -> Self {
+        Self { tables: Arc::default(), arrival_slots: Fair::new(ENTRIES_MAX) }
+    }
+}
 
 #[derive(Default)]
 struct Tables {
     windows: BTreeMap<MountName, (Instant, Arc<Window>)>,
     /// Households that were let in here, with their last request.
     admitted: HashMap<Key, Instant>,
+    /// Those of them that have fetched no segment here yet.
+    arrivals: HashMap<Key, Arrival>,
     kicked: HashMap<Key, Instant>,
     /// What was fetched here since those who count were told last.
     untold: Vec<(MountName, Fetch)>,
     /// Of the households that this node counts.
     seats: HashMap<Key, Seats>,
     counted: BTreeMap<Key, Counted>,
+}
+
+/// Holds a new player's bandwidth until its fetches show it.
+struct Arrival {
+    since: Instant,
+    _bandwidth: Reservation,
+    _slot: Share,
 }
 
 /// A listener who is in this node's numbers and events for as long as this lives.
@@ -56,7 +80,7 @@ struct Counted {
 
 impl HlsListeners {
     fn lock(&self) -> MutexGuard<'_, Tables> {
-        self.0.lock().expect("nothing panics while it holds the listeners")
+        self.tables.lock().expect("nothing panics while it holds the listeners")
     }
 
     /// The window of a mount, made if need be.
@@ -81,11 +105,28 @@ impl HlsListeners {
         self.lock().admitted.get_mut(&(mount.clone(), household)).map(|last| *last = Instant::now()).is_some()
     }
 
-    pub(crate) fn admit(&self, mount: &MountName, household: u64) {
+    pub(crate) fn admit(&self, mount: &MountName, household: u64, ip: IpAddr, bandwidth: Reservation) {
+        let (key, since, slot) = ((mount.clone(), household), Instant::now(), self.arrival_slots.take(ip));
         let mut tables = self.lock();
         if tables.admitted.len() < ENTRIES_MAX {
-            tables.admitted.insert((mount.clone(), household), Instant::now());
+            tables.admitted.insert(key.clone(), since);
         }
+        if let Ok(_slot) = slot {
+            tables.arrivals.insert(key, Arrival { since, _bandwidth: bandwidth, _slot });
+        }
+    }
+
+    /// Frees the bandwidth that [`Self::admit`] holds for a household.
+    pub(crate) fn end_arrival(&self, mount: &MountName, household: u64) {
+        let mut tables = self.lock();
+        if !tables.arrivals.is_empty() {
+            tables.arrivals.remove(&(mount.clone(), household));
+        }
+    }
+
+    /// Whether bandwidth is held for more than a few new households of this address.
+    pub(crate) fn has_many_arrivals(&self, ip: IpAddr) -> bool {
+        self.arrival_slots.has_many(ip)
     }
 
     /// A segment was served.
@@ -168,6 +209,7 @@ impl Tables {
     fn sweep(&mut self, now: Instant, is_ours: impl Fn(u64) -> bool) -> Vec<Counted> {
         self.windows.retain(|_, (used, _)| now < *used + WINDOW_IDLE_MAX);
         self.admitted.retain(|_, last| now < *last + GONE_AFTER);
+        self.arrivals.retain(|_, arrival| now < arrival.since + ARRIVAL_TIMEOUT);
         self.kicked.retain(|_, at| now < *at + KICKED_FOR);
         let stays = |(mount, id): &Key, it: &Counted| {
             let household = household_of(*id);

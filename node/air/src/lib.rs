@@ -5,6 +5,7 @@
 //! fetched from another station), `child` (programs that the node runs), `transcode` (mounts that liquidsoap makes of others), `icecast`
 //! (the local Icecast) and `tap` (a mount log as it is fed it).
 
+mod bandwidth;
 mod child;
 mod chunk_clock;
 mod context;
@@ -33,6 +34,7 @@ mod startup;
 mod transcode;
 mod transcoders;
 
+pub use bandwidth::Bandwidth;
 pub use context::{Config, Context, ProgramMode};
 pub use duration_metric::{Samples, Timer};
 pub use fabric::Fabric;

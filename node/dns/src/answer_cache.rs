@@ -21,7 +21,7 @@ const KINDS: [RecordType; 9] = {
     use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
     [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
 };
-/// The apex' addresses are kept in so many random orders. The next view, half a second later at most, draws others.
+/// So many random responses are kept for the apex' addresses. The next view, half a second later at most, draws others.
 const ORDERS: usize = 16;
 
 /// `None` where the answer cannot be encoded.

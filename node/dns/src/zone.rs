@@ -30,7 +30,7 @@ impl Zone for ClusterView {
     }
 }
 
-/// Decides the order of addresses only; without randomness they come in one order.
+/// Decides which addresses a response has, and their order. Without randomness, all responses are the same.
 pub(super) fn seed() -> u64 {
     getrandom::u64().unwrap_or_default()
 }

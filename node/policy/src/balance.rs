@@ -6,83 +6,144 @@ use autoradio_machine::{Filter, LbPolicy, Member, MountName, NodeId, Policy};
 
 use crate::{
     ClusterView, Load,
-    fitness::{Unfit, bandwidth_percent, clients_percent, fitness, usable},
+    bandwidth::{Limit, Room, has_room, listener_bytes_per_s, reported_bits_per_s, used_bytes_per_s},
+    fitness::{Unfit, fitness, is_in_service, usable},
     host::node_host,
     seeded_hash::Dice,
     target::percent_encode,
 };
 
-/// A node's score: 0 to 10^8, the product of the filters' scores, brought to one scale.
-pub(crate) fn score(policy: &LbPolicy, member: &Member, load: &Load) -> u64 {
-    policy.filters.iter().fold(100_000_000, |score, filter| {
-        let listeners_left = 100u64.saturating_sub(clients_percent(member, load));
-        let bandwidth_left = 100u64.saturating_sub(bandwidth_percent(member, load));
-        let part = match filter {
-            Filter::ListenersAvailable => u64::from(listeners_left > 0) * 100,
-            Filter::BandwidthAvailable => u64::from(bandwidth_left > 0) * 100,
-            Filter::ListenersScore => listeners_left,
-            Filter::BandwidthScore => bandwidth_left,
+/// A node and its weight: the number of listeners that it has room for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Weighted {
+    pub(crate) node: NodeId,
+    pub(crate) weight: u64,
+}
+
+/// How many more listeners a node can take, by the scarcest resource that the policy looks at; `None` for any number.
+fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes_per_s: u64) -> Option<u64> {
+    let max_clients = member.public.max_clients;
+    let by_clients = (max_clients > 0).then(|| u64::from(max_clients.saturating_sub(load.listeners)));
+    let free_bytes_per_s =
+        Limit::of(member, load).bytes_per_s().map(|limit| limit.saturating_sub(used_bytes_per_s(load)));
+    let by_bandwidth = free_bytes_per_s.map(|free| free / listener_bytes_per_s);
+    let bound = |filter: &Filter| match filter {
+        Filter::ListenersAvailable => by_clients.filter(|free| *free == 0),
+        Filter::BandwidthAvailable => by_bandwidth.filter(|free| *free == 0),
+        Filter::ListenersScore => by_clients,
+        Filter::BandwidthScore => by_bandwidth,
+    };
+    policy.filters.iter().filter_map(bound).min()
+}
+
+/// The weights of these nodes for listeners of a bit rate, which is 0 if it is unknown. A node without limits weighs as much as the
+/// largest with one. If all are full, they weigh the same: a full node can still redirect a listener, or tell it to retry.
+pub(crate) fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<Weighted> {
+    const UNLIMITED: u64 = u64::MAX;
+    let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
+    let weighted = |node: &NodeId| {
+        let load = view.loads.get(node).map_or(&unreported, |heard| &heard.load);
+        let free = free_capacity(policy, view.catalog.members.get(node)?, load, each);
+        Some(Weighted { node: *node, weight: free.unwrap_or(UNLIMITED) })
+    };
+    let mut nodes: Vec<_> = nodes.iter().filter_map(weighted).collect();
+    let are_all_full = nodes.iter().all(|it| it.weight == 0);
+    let largest = nodes.iter().map(|it| it.weight).filter(|weight| *weight != UNLIMITED).fold(1, u64::max);
+    nodes.iter_mut().filter(|it| are_all_full || it.weight == UNLIMITED).for_each(|it| it.weight = largest);
+    nodes
+}
+
+/// Removes one node, chosen with a probability in proportion to its weight.
+pub(crate) fn draw(from: &mut Vec<Weighted>, dice: &mut Dice) -> Option<NodeId> {
+    let mut point = dice.below(from.iter().map(|it| it.weight).sum());
+    let at = from.iter().position(|it| {
+        let is_hit = point < it.weight;
+        point = point.saturating_sub(it.weight);
+        is_hit
+    });
+    (!from.is_empty()).then(|| from.swap_remove(at.unwrap_or(0)).node)
+}
+
+/// These nodes in the order that the policy gives, without those that it excludes.
+fn ranked(
+    view: &ClusterView,
+    policy: &LbPolicy,
+    nodes: &[NodeId],
+    bits_per_s: u64,
+    seed: u64,
+) -> impl Iterator<Item = NodeId> + use<> {
+    let (mut dice, mut nodes, policy) = (Dice::new(seed), weigh(view, policy, nodes, bits_per_s), policy.policy);
+    nodes.retain(|it| it.weight > 0);
+    // Nodes of one weight come in any order.
+    dice.shuffle(&mut nodes);
+    std::iter::from_fn(move || {
+        let among = match policy {
+            Policy::Weighted => return draw(&mut nodes, &mut dice),
+            Policy::Random => 1,
+            Policy::Least => 2,
+            Policy::Best => nodes.len(),
         };
-        score * part / 100
+        let (at, _) = nodes.iter().take(among).enumerate().min_by_key(|(_, it)| Reverse(it.weight))?;
+        Some(nodes.remove(at).node)
     })
 }
 
-/// The best `n` nodes for a mount's listeners, in the order to try them: first those that hold the mount's log and
-/// take frames in, then the others; within both as the policy says. If the policy refuses all of them, they count
-/// alike: a listener who is sent to a full node is told so, one who is sent nowhere is lost.
+/// Whether a node's listeners wait for audio that the mount's origin has. A node without listeners fetches it when the first one comes.
+pub(crate) fn is_stalled(view: &ClusterView, mount: &MountName, node: NodeId) -> bool {
+    let log_at = |node| view.loads.get(&node)?.load.mounts.get(mount);
+    log_at(node).is_some_and(|log| !log.live && log.listeners > 0)
+        && view.catalog.origins.get(mount).and_then(|claim| log_at(claim.origin.node)).is_some_and(|log| log.live)
+}
+
+/// The best `n` nodes for a mount's listeners, in the order to try them. Nodes at which the mount has stalled come last.
 #[must_use]
 pub fn best_nodes(view: &ClusterView, policy: &LbPolicy, mount: &MountName, n: usize, seed: u64) -> Vec<NodeId> {
-    let mut dice = Dice::new(seed);
-    let silent = Load::default();
-    let mut ranked: Vec<(bool, u64, NodeId)> = usable(view, |member| !member.public.ips.is_empty())
-        .into_iter()
-        .filter_map(|id| {
-            let member = view.catalog.members.get(&id)?;
-            let load = view.loads.get(&id).map_or(&silent, |heard| &heard.load);
-            let has_log = load.mounts.get(mount).is_some_and(|log| log.live);
-            Some((has_log, score(policy, member, load), id))
-        })
-        .collect();
-    if ranked.iter().any(|(_, score, _)| *score > 0) {
-        ranked.retain(|(_, score, _)| *score > 0);
-    } else {
-        ranked.iter_mut().for_each(|(_, score, _)| *score = 1);
-    }
-    // The lot decides first, so that nodes of one score come in any order.
-    dice.shuffle(&mut ranked);
-    match policy.policy {
-        Policy::Random => {}
-        Policy::Best => ranked.sort_by_key(|(_, score, _)| Reverse(*score)),
-        Policy::Weighted => ranked = weighted(ranked, &mut dice),
-        Policy::Least => ranked = of_two(ranked),
-    }
-    ranked.sort_by_key(|(has_log, ..)| !has_log);
-    ranked.into_iter().take(n).map(|(_, _, id)| id).collect()
+    best_among(view, policy, mount, &usable(view, |member| !member.public.ips.is_empty()), n, seed)
 }
 
-/// Draws without putting back, each with a chance in proportion to its score.
-fn weighted(mut from: Vec<(bool, u64, NodeId)>, dice: &mut Dice) -> Vec<(bool, u64, NodeId)> {
-    let mut drawn = Vec::with_capacity(from.len());
-    while !from.is_empty() {
-        let total: u64 = from.iter().map(|(_, score, _)| *score).sum();
-        let mut point = dice.below(total);
-        let at = from.iter().position(|(_, score, _)| {
-            let hit = point < *score;
-            point = point.saturating_sub(*score);
-            hit
-        });
-        drawn.push(from.swap_remove(at.unwrap_or(0)));
-    }
-    drawn
+fn best_among(
+    view: &ClusterView,
+    policy: &LbPolicy,
+    mount: &MountName,
+    nodes: &[NodeId],
+    n: usize,
+    seed: u64,
+) -> Vec<NodeId> {
+    let mut stalled = Vec::new();
+    let is_playing = |node: &NodeId| {
+        let is_stalled = is_stalled(view, mount, *node);
+        stalled.extend(is_stalled.then_some(*node));
+        !is_stalled
+    };
+    let ranked = ranked(view, policy, nodes, reported_bits_per_s(view, mount), seed);
+    let mut best: Vec<_> = ranked.filter(is_playing).take(n).collect();
+    best.extend(stalled);
+    best.truncate(n);
+    best
 }
 
-/// Takes the better of the first two each time; they come by lot.
-fn of_two(mut from: Vec<(bool, u64, NodeId)>) -> Vec<(bool, u64, NodeId)> {
-    let mut drawn = Vec::with_capacity(from.len());
-    while let Some((at, _)) = from.iter().take(2).enumerate().max_by_key(|(at, (_, score, _))| (*score, Reverse(*at))) {
-        drawn.push(from.remove(at));
-    }
-    drawn
+/// The node to which this one redirects a listener that it has only `room` for; `None` if no other node is better off.
+/// `is_reachable` says whether the listener can connect to a node.
+#[must_use]
+pub fn redirect_target(
+    view: &ClusterView,
+    mount: &MountName,
+    room: Room,
+    seed: u64,
+    is_reachable: impl Fn(&Member) -> bool,
+) -> Option<NodeId> {
+    let each = listener_bytes_per_s(reported_bits_per_s(view, mount));
+    let is_better_off = |member: &Member| {
+        let is_eligible = if room <= Room::Reserve {
+            fitness(view, member.id).is_ok() && !is_stalled(view, mount, member.id)
+        } else {
+            is_in_service(view, member.id)
+        };
+        is_eligible && view.loads.get(&member.id).is_some_and(|heard| has_room(member, &heard.load, each))
+    };
+    let is_other = |member: &Member| member.id != view.me && !member.public.ips.is_empty();
+    let nodes = usable(view, |member| is_other(member) && is_better_off(member) && is_reachable(member));
+    best_among(view, &view.settings.lb_policy, mount, &nodes, 1, seed).first().copied()
 }
 
 /// What speaks for and against a node where a mount's listeners are sent.
@@ -94,7 +155,7 @@ pub struct Explained {
     pub unfit: Option<Unfit>,
     /// Whether it takes in the mount's frames.
     pub has_log: bool,
-    /// The product of the policy's scores, in per cent.
+    /// Its weight, in per cent of the largest.
     pub score_percent: u64,
     /// How many of a hundred listeners are sent there first.
     pub share_percent: u32,
@@ -107,16 +168,15 @@ pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<
     let mut firsts = BTreeMap::new();
     let chosen = (0..TIMES).filter_map(|seed| best_nodes(view, policy, mount, 1, seed.into()).first().copied());
     chosen.for_each(|node| *firsts.entry(node).or_insert(0) += 1);
-    let silent = Load::default();
-    let explained = view.catalog.members.values().map(|member| {
-        let load = view.loads.get(&member.id).map_or(&silent, |heard| &heard.load);
-        Explained {
-            node: member.id,
-            unfit: fitness(view, member.id).err(),
-            has_log: load.mounts.get(mount).is_some_and(|log| log.live),
-            score_percent: score(policy, member, load) / 1_000_000,
-            share_percent: firsts.get(&member.id).map_or(0, |count| (count * 100 + TIMES / 2) / TIMES),
-        }
+    let members: Vec<_> = view.catalog.members.keys().copied().collect();
+    let weights = weigh(view, policy, &members, reported_bits_per_s(view, mount));
+    let largest = weights.iter().map(|it| it.weight).fold(1, u64::max);
+    let explained = weights.into_iter().map(|Weighted { node, weight }| Explained {
+        node,
+        unfit: fitness(view, node).err(),
+        has_log: view.loads.get(&node).and_then(|heard| heard.load.mounts.get(mount)).is_some_and(|log| log.live),
+        score_percent: weight * 100 / largest,
+        share_percent: firsts.get(&node).map_or(0, |count| (count * 100 + TIMES / 2) / TIMES),
     });
     explained.collect()
 }
@@ -128,8 +188,18 @@ pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<St
     url_at(member, domain, member.public.http_port, mount)
 }
 
+/// [`listen_url`] without the path.
+#[must_use]
+pub fn base_url(member: &Member, domain: &str) -> Option<String> {
+    base_url_at(member, domain, member.public.http_port)
+}
+
 /// As [`listen_url`], at any port.
 pub(crate) fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
+    Some(base_url_at(member, domain, port)? + &url_path(mount))
+}
+
+fn base_url_at(member: &Member, domain: &str, port: u16) -> Option<String> {
     let ips = || member.public.ips.iter();
     let host = node_host(member, domain).or_else(|| {
         let ip = ips().find(|ip| ip.is_ipv4()).or_else(|| ips().next())?;
@@ -139,13 +209,17 @@ pub(crate) fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName
         0 | 80 => String::new(),
         port => format!(":{port}"),
     };
-    Some(["http://", &host, &port, &url_path(mount)].concat())
+    Some(["http://", &host, &port].concat())
 }
 
 /// The mount's name as a URL's path.
 #[must_use]
 pub fn url_path(mount: &MountName) -> String {
-    percent_encode(mount.as_str(), b"/-._~!$&'()*+,;=:@")
+    encoded_path(mount.as_str())
+}
+
+pub(crate) fn encoded_path(path: &str) -> String {
+    percent_encode(path, b"/-._~!$&'()*+,;=:@")
 }
 
 #[cfg(test)]

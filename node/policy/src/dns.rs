@@ -1,11 +1,17 @@
 //! The zone: what each question about the domain is answered with.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+mod sample;
 
-use autoradio_machine::Member;
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+};
+
+use autoradio_machine::{Member, NodeId};
 
 use crate::{
     ClusterView,
+    balance::weigh,
     fitness::{is_prompt, usable},
     host::node_host,
     seeded_hash::Dice,
@@ -173,7 +179,7 @@ fn soa(view: &ClusterView) -> Record {
     Record { name: domain.clone(), ttl_s: *minimum_s, data: RecordData::Soa(soa) }
 }
 
-/// Answers a question. `seed` decides the order of addresses.
+/// Answers a question. `seed` decides which addresses the apex has, and their order.
 #[must_use]
 pub fn answer(view: &ClusterView, question: &Question, seed: u64) -> Answer {
     let domain = &view.settings.domain;
@@ -210,17 +216,16 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
             if nodes.iter().any(|id| is_prompt(view, *id)) {
                 nodes.retain(|id| is_prompt(view, *id));
             }
-            let mut ips: Vec<IpAddr> = Vec::new();
-            for member in nodes.iter().filter_map(|id| view.catalog.members.get(id)) {
-                for ip in member.public.ips.iter().filter(|ip| of_kind(ip)) {
-                    if !ips.contains(ip) {
-                        ips.push(*ip);
-                    }
-                }
-            }
-            Dice::new(seed).shuffle(&mut ips);
-            ips.truncate(MAX_ADDRESSES);
-            ips.into_iter().map(|ip| address(view, &view.settings.domain, ip)).collect()
+            let mut dice = Dice::new(seed);
+            let sample = sample::sample(weigh(view, &view.settings.lb_policy, &nodes, 0), &mut dice);
+            let ips_of =
+                |node: &NodeId| view.catalog.members.get(node).into_iter().flat_map(|it| it.public.ips.iter().copied());
+            let mut all: Vec<IpAddr> = sample.chosen.iter().flat_map(ips_of).filter(of_kind).collect();
+            dice.shuffle(&mut all);
+            all.extend(sample.backup.iter().flat_map(ips_of).filter(of_kind));
+            let mut seen = BTreeSet::new();
+            let ips = all.into_iter().filter(|ip| seen.insert(*ip)).take(MAX_ADDRESSES);
+            ips.map(|ip| address(view, &view.settings.domain, ip)).collect()
         }
         qtype::NS => nameserver_records(view),
         qtype::SOA => vec![soa(view)],

@@ -2,7 +2,7 @@
 
 use autoradio_machine::{Member, NodeId};
 
-use crate::{ClusterView, Load, own_address::is_behind_nat};
+use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behind_nat};
 
 /// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost. Like
 /// the next limit it is for a LAN, and grows by [`crate::link::Link::grace_ms`].
@@ -72,6 +72,12 @@ pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     Ok(())
 }
 
+/// Whether a node is eligible for listeners, apart from being full.
+#[must_use]
+pub fn is_in_service(view: &ClusterView, node: NodeId) -> bool {
+    matches!(fitness(view, node), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull))
+}
+
 /// Whether the node was heard of lately, fit or not.
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
@@ -90,10 +96,10 @@ pub fn clients_percent(member: &Member, load: &Load) -> u64 {
     percent(u64::from(load.listeners), u64::from(member.public.max_clients))
 }
 
-/// Sending as per cent of `--bwlimit`; 0 where that is not known.
+/// What a node needs or sends, as per cent of `--bwlimit`; 0 where that is not known.
 #[must_use]
 pub fn bandwidth_percent(member: &Member, load: &Load) -> u64 {
-    percent(load.sent_bytes_per_s.saturating_mul(8), u64::from(member.public.bwlimit_mbit_per_s) * 1_000_000)
+    percent(used_bytes_per_s(load).saturating_mul(8), u64::from(member.public.bwlimit_mbit_per_s) * 1_000_000)
 }
 
 fn percent(part: u64, whole: u64) -> u64 {
@@ -106,7 +112,7 @@ fn percent(part: u64, whole: u64) -> u64 {
 #[must_use]
 pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeId> {
     let fit = |id| fitness(view, id).is_ok();
-    let full_or_fit = |id| matches!(fitness(view, id), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull));
+    let full_or_fit = |id| is_in_service(view, id);
     let tiers: [&dyn Fn(NodeId) -> bool; 4] = [&fit, &full_or_fit, &|id| is_alive(view, id), &|_| true];
     let all = || view.catalog.members.values().filter(|member| wanted(member)).map(|member| member.id);
     let mut tiers = tiers.into_iter().map(|keep| all().filter(|id| keep(*id)).collect::<Vec<_>>());

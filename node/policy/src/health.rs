@@ -11,7 +11,7 @@ use crate::{
     fitness::{Unfit, fitness, is_alive},
     host::node_host,
     isolation,
-    label::{node_label, node_labels},
+    label::{members_by_name, node_label, node_labels},
     link,
     membership::{Survival, survives},
     reach, transcode,
@@ -88,7 +88,7 @@ pub fn health(view: &ClusterView) -> Health {
     }
     problems.extend(unfinished_change(view));
     problems.extend(closed.iter().map(|closed| reach::sentence(view, closed)));
-    for id in view.catalog.members.keys() {
+    for id in members_by_name(view) {
         node_problems(view, *id, &mut problems);
     }
     problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));

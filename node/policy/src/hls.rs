@@ -5,7 +5,7 @@ mod sibling;
 #[cfg(test)]
 mod tests;
 
-pub use audience::{Seats, counting_node, household, household_of};
+pub use audience::{CountingNodes, Seats, household, household_of};
 pub use sibling::{SiblingChange, check, is_sibling, sibling_changes, sound_of};
 
 use autoradio_machine::MountName;

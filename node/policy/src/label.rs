@@ -1,5 +1,7 @@
 //! Nodes by name, for people.
 
+use std::cmp::Ordering;
+
 use autoradio_machine::{NodeId, hex_id};
 
 use crate::ClusterView;
@@ -14,11 +16,33 @@ pub fn node_label(view: &ClusterView, id: NodeId) -> String {
     name.unwrap_or_else(|| hex_id(id))
 }
 
+/// The order in which nodes are listed: `host2` before `host10`.
+#[must_use]
+pub fn compare_names(a: &str, b: &str) -> Ordering {
+    alphanumeric_sort::compare_str(a, b)
+}
+
+/// All members, in the order of [`compare_names`]. Those without a name come last.
+pub(crate) fn members_by_name(view: &ClusterView) -> impl Iterator<Item = &NodeId> {
+    let mut members: Vec<_> = view.catalog.members.iter().collect();
+    members.sort_by(|(_, a), (_, b)| {
+        a.name.is_empty().cmp(&b.name.is_empty()).then_with(|| compare_names(&a.name, &b.name))
+    });
+    members.into_iter().map(|(id, _)| id)
+}
+
+/// The names of these nodes, in the order of [`compare_names`].
+#[must_use]
+pub fn sorted_labels(view: &ClusterView, nodes: impl IntoIterator<Item = NodeId>) -> Vec<String> {
+    let mut names: Vec<String> = nodes.into_iter().map(|id| node_label(view, id)).collect();
+    names.sort_by(|a, b| compare_names(a, b));
+    names
+}
+
 /// Nodes by name, for a sentence: `host1, host2 and host3`.
 #[must_use]
 pub(crate) fn node_labels(view: &ClusterView, nodes: &[NodeId]) -> String {
-    let mut names: Vec<String> = nodes.iter().map(|id| node_label(view, *id)).collect();
-    names.sort();
+    let mut names = sorted_labels(view, nodes.iter().copied());
     let more = names.len().saturating_sub(NAMES_MAX);
     if more > 0 {
         names.truncate(NAMES_MAX);
@@ -27,5 +51,16 @@ pub(crate) fn node_labels(view: &ClusterView, nodes: &[NodeId]) -> String {
     match names.split_last() {
         Some((last, before)) if !before.is_empty() => format!("{} and {last}", before.join(", ")),
         _ => names.concat(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::Example;
+
+    #[test]
+    fn numbers_in_names_are_sorted_by_value() {
+        assert_eq!(node_labels(&Example::nodes(12).view, &[10, 2, 1]), "host1, host2 and host10");
     }
 }

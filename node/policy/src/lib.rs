@@ -2,6 +2,7 @@
 
 pub mod alias;
 pub mod balance;
+pub mod bandwidth;
 pub mod charset;
 pub mod chunked;
 pub mod claims;

@@ -6,7 +6,7 @@ use autoradio_machine::{Mount, MountName, Origin};
 use autoradio_text::redact;
 use serde::Serialize;
 
-use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::node_label, log_holders::Logs};
+use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::Logs};
 
 /// A node notices a change of programme at most this late. A claim's own time is preferred within it, so that all nodes agree.
 const NOTICED_WITHIN_MS: u64 = 5_000;
@@ -111,7 +111,7 @@ pub fn playing(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mo
         reason,
         detail: relay_failure.or_else(rejection).map(|error| redact::urls_in(error)),
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
-        waiting_sources: waiting.map(|(id, _)| node_label(view, *id)).collect(),
+        waiting_sources: sorted_labels(view, waiting.map(|(id, _)| *id)),
     }
 }
 

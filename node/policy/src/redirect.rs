@@ -4,8 +4,9 @@ use autoradio_machine::{Member, MountName, NodeId, Policy};
 
 use crate::{
     ClusterView, Load,
-    balance::{score, url_at},
-    fitness::{Unfit, bandwidth_percent, clients_percent, fitness},
+    balance::{Weighted, is_stalled, url_at, weigh},
+    bandwidth::{has_room, listener_bytes_per_s, reported_bits_per_s},
+    fitness::{fitness, is_in_service},
     icecast_xml::with_inlets,
     seeded_hash::Dice,
     target::percent_encode,
@@ -30,7 +31,7 @@ pub enum Destination {
 fn running(view: &ClusterView) -> impl Iterator<Item = (&Member, &Load)> {
     view.catalog.members.values().filter_map(|member| {
         let load = &*view.loads.get(&member.id)?.load;
-        let in_service = matches!(fitness(view, member.id), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull));
+        let in_service = is_in_service(view, member.id);
         (in_service && load.icecast == "running" && !member.public.ips.is_empty()).then_some((&**member, load))
     })
 }
@@ -47,37 +48,36 @@ pub fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destina
     if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
         return Destination::Front;
     }
-    let policy = &view.settings.lb_policy;
-    let has_room =
-        |(member, load): &(&Member, &Load)| clients_percent(member, load).max(bandwidth_percent(member, load)) < 100;
-    let has_log = |load: &Load| load.mounts.get(mount).is_some_and(|log| log.live);
-    let tier = |(member, load): &(&Member, &Load)| (fitness(view, member.id).is_ok(), has_log(load));
-    let Some(best) = running(view).filter(has_room).map(|node| tier(&node)).max() else {
+    let (policy, bits_per_s) = (&view.settings.lb_policy, reported_bits_per_s(view, mount));
+    let with_room = running(view).filter(|(member, load)| has_room(member, load, listener_bytes_per_s(bits_per_s)));
+    let tier = |node| (fitness(view, node).is_ok(), !is_stalled(view, mount, node));
+    let tiers: Vec<_> = with_room.map(|(member, _)| (tier(member.id), member.id)).collect();
+    let Some((best, _)) = tiers.iter().max() else {
         return if running(view).next().is_some() { Destination::Full } else { Destination::Front };
     };
-    let nodes = running(view).filter(|node| has_room(node) && tier(node) == best);
-    let mut nodes: Vec<_> = nodes.map(|(member, load)| (member, score(policy, member, load).max(1))).collect();
+    let nodes: Vec<_> = tiers.iter().filter(|(tier, _)| tier == best).map(|(_, node)| *node).collect();
+    let mut nodes = weigh(view, policy, &nodes, bits_per_s);
     let chosen = match policy.policy {
         Policy::Random => in_turn(&nodes, turn, |_| 1),
-        Policy::Weighted => in_turn(&nodes, turn, |score| score),
+        Policy::Weighted => in_turn(&nodes, turn, |weight| weight),
         Policy::Best | Policy::Least => {
             Dice::new(turn ^ view.me).shuffle(&mut nodes);
             let among = if policy.policy == Policy::Least { 2 } else { nodes.len() };
-            nodes.iter().take(among).max_by_key(|(_, score)| *score).map(|(member, _)| *member)
+            nodes.iter().take(among).max_by_key(|it| it.weight).map(|it| it.node)
         }
     };
     chosen
-        .and_then(|member| Some(Destination::Icecast(member.id, url(view, member, mount)?)))
+        .and_then(|node| Some(Destination::Icecast(node, url(view, view.catalog.members.get(&node)?, mount)?)))
         .unwrap_or(Destination::Front)
 }
 
-fn in_turn<'a>(nodes: &[(&'a Member, u64)], turn: u64, weight: fn(u64) -> u64) -> Option<&'a Member> {
-    let weights = || nodes.iter().map(|(member, score)| (*member, u128::from(weight(*score))));
+fn in_turn(nodes: &[Weighted], turn: u64, weight: fn(u64) -> u64) -> Option<NodeId> {
+    let weights = || nodes.iter().map(|it| (it.node, u128::from(weight(it.weight))));
     let point = (u128::from(turn.wrapping_mul(GOLDEN)) * weights().map(|(_, weight)| weight).sum::<u128>()) >> 64;
     let mut reached = 0;
-    weights().find_map(|(member, weight)| {
+    weights().find_map(|(node, weight)| {
         reached += weight;
-        (point < reached).then_some(member)
+        (point < reached).then_some(node)
     })
 }
 

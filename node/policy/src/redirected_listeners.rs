@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{MountName, NodeId};
 
-use crate::{ClusterView, Heard};
-
-/// A listener's bandwidth where the mount's is not known, in bits a second.
-const USUAL_BITS_PER_S: u64 = 128_000;
+use crate::{
+    ClusterView, Heard,
+    bandwidth::{listener_bytes_per_s, reported_bits_per_s},
+};
 
 /// How many were sent to whom, since which report.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +32,7 @@ impl Sent {
             let load = Arc::make_mut(load);
             load.listeners = load.listeners.saturating_add(self.listeners);
             load.sent_bytes_per_s = load.sent_bytes_per_s.saturating_add(self.bytes_per_s);
+            load.needed_bytes_per_s = load.needed_bytes_per_s.map(|needed| needed.saturating_add(self.bytes_per_s));
         }
     }
 }
@@ -40,9 +41,7 @@ impl SentAway {
     /// A listener of the mount was sent to the node.
     pub fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
         let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
-        let measured = view.loads.values().filter_map(|heard| heard.load.mounts.get(mount));
-        let bits_per_s = measured.map(|log| log.bitrate_bits_per_s).max().filter(|bits| *bits > 0);
-        let one = Sent { sequence, listeners: 1, bytes_per_s: bits_per_s.unwrap_or(USUAL_BITS_PER_S) / 8 };
+        let one = Sent { sequence, listeners: 1, bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)) };
         let sent = self.sent.entry(node).or_default();
         if sent.sequence != sequence {
             *sent = Sent { sequence, ..Sent::default() };

@@ -231,15 +231,41 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
     whole(200, "OK", date, "", content_type, body, with_body)
 }
 
-/// The head of an answer whose connection ends with it; without a length, one that goes on.
+/// How long a cache may keep a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caching {
+    /// Not at all.
+    Never,
+    /// For a second: a live playlist.
+    Briefly,
+    /// For a day, without revalidation: its URL contains its checksum.
+    Immutable,
+}
+
+/// The head of an answer whose connection ends with it; without a length, one that goes on. `is_private` keeps the response to a
+/// request with credentials out of shared caches: a proxy in front of the node may be checking them.
 #[must_use]
-pub fn head_of_file(date: &str, content_type: &'static str, length_bytes: Option<usize>) -> Vec<u8> {
+pub fn head_of_file(
+    date: &str,
+    content_type: &'static str,
+    length_bytes: Option<usize>,
+    caching: Caching,
+    is_private: bool,
+) -> Vec<u8> {
     let length = length_bytes.map(|bytes| format!("Content-Length: {bytes}\r\n")).unwrap_or_default();
-    // ffmpeg knows `close` in small letters only. nginx would keep a stream back until its buffer is full.
+    let scope = if is_private { "Cache-Control: private, " } else { "Cache-Control: public, " };
+    // The CORS header does not depend on the request, so no response needs `Vary`.
+    let [first, second] = match caching {
+        // nginx would hold a stream back until its buffer is full. It caches nothing that has this header.
+        Caching::Never => ["X-Accel-Buffering: no\r\n", NOT_CACHED],
+        Caching::Briefly => [scope, "max-age=1\r\nAccess-Control-Allow-Origin: *\r\n"],
+        Caching::Immutable => [scope, "max-age=86400, immutable\r\nAccess-Control-Allow-Origin: *\r\n"],
+    };
+    // ffmpeg knows `close` in small letters only.
     #[rustfmt::skip]
     let pieces = [
         "HTTP/1.0 200 OK\r\nServer: ", SERVER, "\r\nConnection: close\r\nDate: ", date, "\r\nContent-Type: ", content_type, "\r\n", &length,
-        "Accept-Ranges: none\r\nX-Accel-Buffering: no\r\n", SANDBOX_HEADERS, NOT_CACHED, "\r\n",
+        "Accept-Ranges: none\r\n", SANDBOX_HEADERS, first, second, "\r\n",
     ];
     pieces.concat().into_bytes()
 }

@@ -3,12 +3,30 @@
 use autoradio_machine::{MountName, is_built_in_path};
 use autoradio_text::Title;
 
-use crate::{head::RequestHead, hls};
+use crate::{balance::encoded_path, head::RequestHead, hls, target::percent_encode};
 
 /// The longest mount name, in bytes (as the store's validation has it).
 const MAX_MOUNT_BYTES: usize = 255;
 /// Where mounts are served without ever a redirect.
 pub const STREAM_PREFIX: &str = "/_stream";
+
+/// Marks a request for HLS or for the numbered stream that a node has redirected. Earlier versions ignore it.
+const REDIRECTED: &str = "redirected";
+
+/// The path and query to which a full node redirects a request for HLS or for the numbered stream.
+#[must_use]
+pub fn redirected_target(head: &RequestHead) -> String {
+    let kept = ["v", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
+    let query: String = kept.map(|(name, value)| format!("&{name}={}", percent_encode(value, b"-._~/,"))).collect();
+    format!("{}?{REDIRECTED}=1{query}", encoded_path(&head.path))
+}
+
+/// Whether such a request must be served or refused where it is. One redirect at most rules out loops. A CDN (RFC 8586) would
+/// pass a redirect on to its player, which would then bypass it.
+#[must_use]
+pub fn is_never_redirected(head: &RequestHead) -> bool {
+    strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
+}
 
 /// Kinds of playlists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

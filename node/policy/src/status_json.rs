@@ -12,7 +12,7 @@ use crate::{
     balance::url_path,
     fitness::{fitness, is_alive},
     health::{HealthWord, health, without_majority},
-    label::node_label,
+    label::{compare_names, node_label, sorted_labels},
     log_holders::Logs,
     playing::{Playing, playing},
     reach::{Closed, closed},
@@ -129,7 +129,7 @@ pub struct MountStatus {
 pub fn status(view: &ClusterView) -> Status {
     let (health, logs, closed) = (health(view), Logs::of(view), closed(view));
     let mut nodes: Vec<NodeStatus> = view.catalog.members.keys().map(|id| node_status(view, &closed, *id)).collect();
-    nodes.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    nodes.sort_by(|a, b| compare_names(&a.name, &b.name).then_with(|| a.id.cmp(&b.id)));
     let living = || nodes.iter().filter(|n| n.is_alive);
     let cluster = ClusterStatus {
         health: health.word,
@@ -186,7 +186,7 @@ fn node_status(view: &ClusterView, closed: &[Closed], id: NodeId) -> NodeStatus 
 #[must_use]
 pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<String> {
     let to = closed.iter().find(|closed| closed.node == id).map_or(&[][..], |closed| &closed.to);
-    to.iter().map(|id| node_label(view, *id)).collect()
+    sorted_labels(view, to.iter().copied())
 }
 
 pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName, settings: &Mount) -> MountStatus {
@@ -215,7 +215,7 @@ pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountNam
         listeners: held().map(|(_, log)| u64::from(log.listeners)).sum(),
         title: best.map(|l| l.title.clone()).unwrap_or_default(),
         refused: view.refused(mount).cloned(),
-        holders: held().map(|(id, _)| node_label(view, id)).collect(),
+        holders: sorted_labels(view, held().map(|(id, _)| id)),
     }
 }
 

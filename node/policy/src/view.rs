@@ -94,6 +94,12 @@ pub struct Load {
     pub listeners: u32,
     /// Sent by its network device, or to listeners where that is more, in bytes a second, over the last few seconds.
     pub sent_bytes_per_s: u64,
+    /// What its listeners and its replication need, see [`crate::bandwidth`]. An earlier version does not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed_bytes_per_s: Option<u64>,
+    /// Whether its `--bwlimit` is a guess.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub bwlimit_is_guess: bool,
     /// Applied log index.
     pub applied_index: u64,
     /// State of the local Icecast: `off`, `running`, or why it is not.

@@ -8,7 +8,7 @@ use autoradio_policy::{
     balance::{Explained, explain},
     fitness::is_alive,
     health::{health, without_majority},
-    label::node_label,
+    label::{compare_names, node_label, sorted_labels},
     link::{self, peer_status},
     log_holders::{Held, Logs},
     playing::{Playing, playing},
@@ -25,7 +25,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     let link_problems = link::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
     // The store has them by id, which means nothing to people.
-    members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+    members.sort_by(|a, b| compare_names(&a.name, &b.name).then(a.id.cmp(&b.id)));
     StatusReply {
         cluster_id: hex_id(cluster_id),
         domain: view.settings.domain.clone(),
@@ -123,7 +123,7 @@ pub(super) fn mount(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount
         dj: source.map(|origin| origin.dj.clone()).unwrap_or_default(),
         fallback: fallback.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         settings: Some(settings::to_wire(mount)),
-        followers: held().filter(is_copy).map(|(id, _)| node_label(view, *id)).collect(),
+        followers: sorted_labels(view, held().filter(is_copy).map(|(id, _)| *id)),
         source_url: urls.first().cloned().unwrap_or_default(),
         node_url: view.settings.domain().and_then(|_| fronts(view).next()).map_or_else(String::new, at_node(name)),
         listen_urls: urls,
@@ -156,7 +156,8 @@ pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> Explai
         share: node.share_percent,
         reachable: view.catalog.members.get(&node.node).is_some_and(is_alike),
     };
-    let nodes = explain(view, policy, mount).into_iter().map(info).collect();
+    let mut nodes: Vec<_> = explain(view, policy, mount).into_iter().map(info).collect();
+    nodes.sort_by(|a, b| compare_names(&a.node, &b.node));
     ExplainRouteReply { policy: policy.to_string(), nodes }
 }
 

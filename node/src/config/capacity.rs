@@ -59,6 +59,11 @@ impl Capacity {
         Limit::of("bwlimit", options.bwlimit, own)
     }
 
+    /// Whether [`Self::bandwidth`] is a guess.
+    pub(super) fn is_bandwidth_guessed(&self, options: &Options) -> bool {
+        options.bwlimit.or(self.speed_mbit_per_s).is_none()
+    }
+
     /// `--max-clients`: by what is scarcest.
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
@@ -98,6 +103,13 @@ mod tests {
             let said = machine.clients(&Options::default()).note.unwrap();
             assert!(said.starts_with(&format!("taking --max-clients {note}")), "{said}");
         }
+    }
+
+    #[test]
+    fn bandwidth_is_guessed_only_without_a_speed_and_an_option() {
+        let is_guessed =
+            |(speed, bwlimit)| machine(speed, 1, 1).is_bandwidth_guessed(&Options { bwlimit, ..Options::default() });
+        assert_eq!([(None, None), (Some(100), None), (None, Some(100))].map(is_guessed), [true, false, false]);
     }
 
     #[test]

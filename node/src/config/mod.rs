@@ -55,6 +55,8 @@ pub enum ClusterState {
 pub struct Detected {
     /// The network device whose bandwidth is measured.
     pub device: Option<String>,
+    /// Whether neither `--bwlimit` nor the device gave the bandwidth.
+    pub bwlimit_is_guess: bool,
     /// What was taken for options that nobody gave, and why.
     pub notes: Vec<String>,
 }

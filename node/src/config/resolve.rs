@@ -88,7 +88,11 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
         trusted_proxies: options.trusted_proxies.clone(),
         places,
         bwlimit_mbit_per_s: bandwidth.value,
-        detected: Detected { device: facts.capacity.device.clone(), notes },
+        detected: Detected {
+            device: facts.capacity.device.clone(),
+            bwlimit_is_guess: facts.capacity.is_bandwidth_guessed(options),
+            notes,
+        },
         heartbeat: timing.heartbeat,
         election: timing.election,
         level: autoradio_machine::Level::KNOWN,

@@ -27,6 +27,8 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         listeners: u32::try_from(air.listeners.get() + air.icecast_listeners.get()).unwrap_or(0),
         // Listeners may be served by another device than the one that is measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
+        needed_bytes_per_s: Some(ctx.air.bandwidth.refresh(&ctx.air.on_air, &mounts, metrics.replication_rate())),
+        bwlimit_is_guess: ctx.config.detected.bwlimit_is_guess,
         applied_index: ctx.raft.status().applied_index,
         icecast: air.icecast.get().to_string(),
         https,

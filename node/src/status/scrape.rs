@@ -104,7 +104,7 @@ fn store(gauge: &mut impl FnMut(&str, &str, u64), raft: &RaftHandle) {
 
 fn nodes(registry: &mut Registry, view: &ClusterView) {
     let (fit, listeners, sent) = (ByName::default(), ByName::default(), ByName::default());
-    let (reached, up) = (ByName::default(), ByName::default());
+    let (reached, up, needed) = (ByName::default(), ByName::default(), ByName::default());
     let unreached = view.told.get(&view.me).map(|told| told.unreached.clone()).unwrap_or_default();
     for member in view.catalog.members.values() {
         let label = vec![("node", member.name.clone())];
@@ -116,12 +116,16 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
         if let Some(heard) = view.loads.get(&member.id).filter(|_| fitness::is_alive(view, member.id)) {
             listeners.get_or_create(&label).set(i64::from(heard.load.listeners));
             sent.get_or_create(&label).set(number(heard.load.sent_bytes_per_s));
+            if let Some(bytes_per_s) = heard.load.needed_bytes_per_s {
+                needed.get_or_create(&label).set(number(bytes_per_s));
+            }
         }
     }
     registry.register("node_up", "Whether this node hears a node", up);
     registry.register("node_fit", "Whether a node gets new listeners", fit);
     registry.register("node_reached", "Whether this node reaches another's port for nodes", reached);
     registry.register("node_listeners", "Listeners of a node, as this node heard", listeners);
+    registry.register("node_needed_bytes_per_second", "Bandwidth that counts against a node's --bwlimit", needed);
     registry.register("node_sent_bytes_per_second", "What a node sends to listeners", sent);
 }
 

@@ -13,6 +13,8 @@ use tokio::{
 
 use crate::support::{Cluster, LIMIT, eventually};
 
+mod cache;
+mod capacity;
 mod crowd;
 mod encoders;
 mod hls;

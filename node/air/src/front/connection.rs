@@ -17,7 +17,7 @@ use autoradio_policy::{
     response_heads::{Refuse, options, poke, refusal},
     route::Route,
 };
-use autoradio_process::connection_limits::{Fair, Guest, Seldom};
+use autoradio_process::connection_limits::{Guest, Seldom};
 use bytes::{Buf, BytesMut};
 use tokio::{io::AsyncReadExt, time::timeout};
 
@@ -102,11 +102,6 @@ impl Front {
     /// What it has for when proxying is off.
     pub(super) fn redirects(&self) -> &Redirects {
         &self.inner.redirects
-    }
-
-    /// The places for listeners.
-    pub(super) fn listeners(&self) -> &Fair {
-        &self.context().listener_places
     }
 
     /// The loops that write to listeners.

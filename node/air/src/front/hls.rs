@@ -8,9 +8,10 @@ use autoradio_media::{
     hls::{SEGMENT_S, Segment, extension, playlist},
 };
 use autoradio_policy::{
+    bandwidth::Room,
     head::first_chars,
     hls::{Resource, household, sound_of, variant_uri},
-    response_heads::{Refuse, head_of_file},
+    response_heads::{Caching, Refuse, head_of_file},
 };
 use autoradio_proto::peer::Fetch;
 use autoradio_text::shell;
@@ -22,9 +23,10 @@ use super::{
     connection::{Front, Request},
     date,
     listener::hold::{hold_of, is_heard},
-    listener_admission::{check_audio, check_mount, refusal_for},
+    listener_admission::{Offer, Rejection, check_audio, check_mount},
 };
 use crate::{
+    bandwidth::Reservation,
     context::Context,
     hls::is_counted,
     onair::{AGENT_CHARS_MAX, Listed, Window},
@@ -58,22 +60,35 @@ pub(super) async fn serve(
     let household = household(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
     let found = async {
         let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
-        let asker = admit(front, &request, (&mount, &settings), household).await?;
+        let arrival = admit(front, &request, (&mount, &settings), household).await?;
+        let asker = if arrival.is_some() { Asker::New } else { Asker::Listening };
         let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
         let file = file(ctx, (&mount, &settings), resource, checksum, asker).await?;
         // Only now: who was refused because the log is behind is still new when he asks again.
-        if asker == Asker::New {
-            ctx.hls.admit(&mount, household);
+        if let Some(bandwidth) = arrival {
+            ctx.hls.admit(&mount, household, ip, bandwidth);
         }
-        Ok::<_, Refuse>(file)
+        Ok::<_, Rejection>(file)
     };
     let (content_type, mut body) = match found.await {
         Ok(file) => file,
-        Err(refuse) => return request.refuse(&refuse).await,
+        Err(rejection) => return rejection.send(request).await,
     };
-    let answer = head_of_file(&date::now(), content_type, Some(body.len()));
+    let caching = match resource {
+        Resource::Playlist | Resource::Variants => Caching::Briefly,
+        // Without its checksum, a number may name another segment after a partition.
+        Resource::Segment(_) if head.parameter("v").is_none() => Caching::Never,
+        Resource::Segment(_) | Resource::Init(_) => Caching::Immutable,
+    };
+    let answer =
+        head_of_file(&date::now(), content_type, Some(body.len()), caching, head.header("authorization").is_some());
     if head.method == "HEAD" {
         body.clear();
+    }
+    if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
+        // Before the write, which takes long on a link that is nearly full.
+        ctx.bandwidth.count_fetch(&mount, segment, body.len());
+        ctx.hls.end_arrival(&mount, household);
     }
     let _at_work = request.guest.work();
     request.answer_with_body(&answer, &body).await?;
@@ -84,32 +99,37 @@ pub(super) async fn serve(
     Ok(())
 }
 
-/// Who listens already, here or at another node, is refused only where he was kicked or the mount has ended.
+/// Returns the bandwidth for a household that is new at this node, and `None` for one that it serves already.
 async fn admit(
     front: &Front,
     request: &Request,
     (mount, settings): (&MountName, &Mount),
     household: u64,
-) -> Result<Asker, Refuse> {
+) -> Result<Option<Reservation>, Rejection> {
     let ctx = front.context();
     if ctx.hls.is_kicked(mount, household) {
-        return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()));
+        return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()).into());
     }
     check_audio(ctx, mount)?;
     if !is_heard(front, mount, settings, hold_of(ctx, mount)).await {
-        return Err(Refuse::SilentMount);
+        return Err(Refuse::SilentMount.into());
     }
     if ctx.hls.returns(mount, household) {
-        return Ok(Asker::Listening);
+        return Ok(None);
     }
-    // He keeps no place here, but where he is counted.
-    let has_room = || front.listeners().take(request.from.ip()).map(drop).map_err(refusal_for);
-    if let Err(full) = check_mount(ctx, settings, mount).and_then(|()| has_room())
+    if let Err(refuse) = check_mount(ctx, settings, mount)
         && !is_counted(ctx, mount, household).await
     {
-        return Err(full);
+        return Err(refuse.into());
     }
-    Ok(Asker::New)
+    let offer = Offer::new(ctx, request.from.ip(), &ctx.raft.with_catalog(|catalog| sound_of(catalog, mount)));
+    // Some players request the first URL again for each playlist. The seed sends them to the same node each time.
+    offer.check_redirect(front, request, mount, household)?;
+    if offer.room() > Room::Reserve && is_counted(ctx, mount, household).await {
+        return Ok(Some(offer.accept_counted()?));
+    }
+    // The slot is given back: the player gets one at the node that counts it.
+    Ok(Some(offer.accept()?.bandwidth))
 }
 
 /// `checksum` is the parameter `v` of a segment's URL. Playlists of earlier versions have none.

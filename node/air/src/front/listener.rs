@@ -8,8 +8,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use autoradio_machine::{Mount, MountName};
 use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
 use autoradio_policy::head::RequestHead;
-use autoradio_policy::response_heads::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head, redirect};
-use autoradio_process::connection_limits::{Guest, Share};
+use autoradio_policy::response_heads::{ListenerAnswer, METAINT_BYTES, Refuse, listener_head};
+use autoradio_process::connection_limits::Guest;
 use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -17,12 +17,13 @@ use super::{
     FrontError,
     connection::{Front, Request, Served},
     date,
-    listener_admission::{Admission, admission, check_audio},
+    listener_admission::{Permit, admit, check_audio},
     liveness,
     player::Player,
     transport::Transport,
 };
 use crate::{
+    bandwidth::SHORT_BURST,
     context::Context,
     metrics::Counted,
     onair::{Attendance, Burst, Joined, Listening, LiveMount, Session},
@@ -99,7 +100,8 @@ struct Listener {
     /// It is held for as long as it wants.
     is_transcoder: bool,
     _counted: Option<Counted>,
-    _place: Option<Share>,
+    /// `None` for a transcoder.
+    permit: Option<Permit>,
     /// Its place at the port.
     guest: Option<Arc<Guest>>,
     /// A hand-over waits for it.
@@ -113,7 +115,7 @@ impl Listener {
         mount: MountName,
         listening: Listening,
         progress: Progress,
-        place: Option<Share>,
+        permit: Option<Permit>,
     ) -> Box<Self> {
         let is_person = !progress.player.is_probe;
         Box::new(Self {
@@ -124,7 +126,7 @@ impl Listener {
             joined_at: Instant::now(),
             is_transcoder: false,
             _counted: is_person.then(|| Counted::new(&ctx.metrics)),
-            _place: place,
+            permit,
             guest: None,
             _stream: ctx.handover.stream(),
         })
@@ -157,8 +159,8 @@ pub(super) fn resume(
     let mut listening = if progress.player.is_probe { live.listen().as_probe() } else { live.listen() };
     listening = listening.with_one_chain(progress.player.one_chain);
     listening.set_way(progress.way);
-    let place = front.listeners().take(progress.session.ip).ok();
-    let mut listener = Listener::new(front.context(), live.name().clone(), listening, progress, place);
+    let permit = Permit::regardless(front.context(), progress.session.ip, live.name());
+    let mut listener = Listener::new(front.context(), live.name().clone(), listening, progress, Some(permit));
     move |guest| {
         listener.guest = guest.map(Arc::new);
         Box::pin(task::serve(front, stream, listener, true))
@@ -184,28 +186,25 @@ async fn begin(
         return Ok(None);
     }
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config, mount, &request.head, request.from.ip());
-    let place = match is_transcoder {
-        true => Admission::In(None),
-        false => admission(front, &request.client, &settings, mount, passthrough || request.client.is_proxied),
-    };
-    let place = match place {
-        Admission::In(place) => place,
-        Admission::Refused(refuse) => {
-            request.refuse(&refuse).await?;
-            return Ok(None);
-        }
-        Admission::Elsewhere(url) => {
-            request.answer(&redirect(&url, &date::now(), !head_only)).await?;
-            return Ok(None);
-        }
-    };
+    let passthrough = passthrough || request.client.is_proxied;
+    let permit =
+        match (!is_transcoder).then(|| admit(front, &request.client, &settings, mount, passthrough)).transpose() {
+            Ok(permit) => permit,
+            Err(rejection) => return rejection.send(request).await.map(|()| None),
+        };
     let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RETURN_LIMIT) };
     if !is_heard(front, mount, &settings, hold).await {
         request.refuse(&Refuse::SilentMount).await?;
         return Ok(None);
     }
     let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
-    let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, is_transcoder).await;
+    let wanted = settings.burst_ms.map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())));
+    let burst = match &permit {
+        None => Burst::Of(TRANSCODER_BURST),
+        Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
+        Some(_) => Burst::Of(SHORT_BURST),
+    };
+    let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
     // What is of no known codec may be anything, for a transcoder also a list of what it would fetch.
     let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
@@ -224,7 +223,7 @@ async fn begin(
     let session = Session::new(request.from.ip(), request.visit.user_agent());
     let visit = request.visit.listens(mount, player.is_probe);
     let progress = Progress::new(session, player, listening.way(), head, &joined, visit);
-    let mut listener = Listener::new(ctx, mount.clone(), listening, progress, place);
+    let mut listener = Listener::new(ctx, mount.clone(), listening, progress, permit);
     (listener.is_transcoder, listener.guest) = (is_transcoder, Some(request.guest));
     Ok(Some((request.stream, listener)))
 }
@@ -235,10 +234,9 @@ async fn join(
     (mount, settings): (&MountName, &Mount),
     head: &RequestHead,
     player: &mut Player,
+    burst: Burst,
     is_transcoder: bool,
 ) -> (Listening, Option<Joined>) {
-    let set = settings.burst_ms.map(|ms| Duration::from_millis(ms.into()));
-    let burst = is_transcoder.then_some(TRANSCODER_BURST).or(set).map_or(Burst::Usual, Burst::Of);
     let listening = ctx.on_air.listen(mount, &ctx.raft.catalog());
     let mut listening = if player.is_probe { listening.as_probe() } else { listening };
     let format = || ctx.on_air.get(mount)?.with_log(Format::of);

@@ -1,53 +1,166 @@
 //! Whether a listener is let in here, or sent elsewhere.
 
+use std::net::IpAddr;
+
 use autoradio_machine::{Mount, MountName};
-use autoradio_policy::{fitness::is_alive, forwarded::Client, response_heads::Refuse};
+use autoradio_policy::{
+    balance::url_path,
+    bandwidth::Room,
+    fitness::is_alive,
+    forwarded::Client,
+    response_heads::{Refuse, redirect},
+    route::{STREAM_PREFIX, is_never_redirected, redirected_target},
+};
 use autoradio_process::connection_limits::{NoPlace, Share};
 
-use super::{connection::Front, playlist};
-use crate::context::Context;
+use super::{
+    FrontError,
+    connection::{Front, Request},
+    date, playlist,
+};
+use crate::{bandwidth::Reservation, context::Context};
 
-/// Whether a listener is let in.
-pub(super) enum Admission {
-    /// With a place that it keeps.
-    In(Option<Share>),
-    Refused(Refuse),
-    Elsewhere(String),
+/// What a listener holds for as long as it listens.
+pub(super) struct Permit {
+    /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is none.
+    _slot: Option<Share>,
+    pub(super) bandwidth: Reservation,
 }
 
-/// Decides, by the bounds and by whether the node is in service.
-pub(super) fn admission(
+impl Permit {
+    /// For a listener that is already connected, and so cannot be refused.
+    pub(super) fn regardless(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+        let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
+        Self { _slot: ctx.listener_places.take(ip).ok(), bandwidth }
+    }
+}
+
+/// Why a listener is not served here.
+pub(super) enum Rejection {
+    Refused(Refuse),
+    /// With the URL at another node.
+    Redirected(String),
+}
+
+impl From<Refuse> for Rejection {
+    fn from(refuse: Refuse) -> Self {
+        Self::Refused(refuse)
+    }
+}
+
+impl Rejection {
+    /// Sends the response, and ends the connection.
+    pub(super) async fn send(self, request: Request) -> Result<(), FrontError> {
+        match self {
+            Self::Refused(refuse) => request.refuse(&refuse).await,
+            Self::Redirected(url) => {
+                let response = redirect(&url, &date::now(), request.head.method != "HEAD");
+                request.answer(&response).await
+            }
+        }
+    }
+}
+
+/// This node's capacity for one more listener. It is held until the listener is admitted or rejected, so that a crowd cannot share it.
+pub(super) struct Offer {
+    slot: Result<Share, NoPlace>,
+    bandwidth: Reservation,
+    bandwidth_room: Room,
+}
+
+impl Offer {
+    pub(super) fn new(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+        let (bandwidth, bandwidth_room) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
+        let is_unfair =
+            ctx.bandwidth.is_scarce() && (ctx.listener_places.has_many(ip) || ctx.hls.has_many_arrivals(ip));
+        let slot = if is_unfair { Err(NoPlace::TooMany) } else { ctx.listener_places.take(ip) };
+        Self { slot, bandwidth, bandwidth_room }
+    }
+
+    pub(super) fn room(&self) -> Room {
+        self.bandwidth_room.max(if self.slot.is_ok() { Room::Free } else { Room::Overdraft })
+    }
+
+    /// Admits a listener that stays at this node, if the limits allow it.
+    pub(super) fn accept(self) -> Result<Permit, Refuse> {
+        self.accept_within(Room::Reserve)
+    }
+
+    fn accept_within(self, bandwidth_room: Room) -> Result<Permit, Refuse> {
+        let slot = self.slot.map_err(refusal_for)?;
+        if self.bandwidth_room > bandwidth_room {
+            return Err(no_bandwidth());
+        }
+        Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth })
+    }
+
+    /// Admits an HLS player that already listens. It has its slot at the node that counts it.
+    pub(super) fn accept_counted(self) -> Result<Reservation, Refuse> {
+        if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
+    }
+
+    /// Redirects a request for HLS or for the numbered stream, if this node is full and another is better off.
+    pub(super) fn check_redirect(
+        &self,
+        front: &Front,
+        request: &Request,
+        mount: &MountName,
+        seed: u64,
+    ) -> Result<(), Rejection> {
+        if self.room() == Room::Free || request.client.is_proxied || is_never_redirected(&request.head) {
+            return Ok(());
+        }
+        let other = playlist::other_node(front, mount, request.client.is_secure, self.room(), seed);
+        other.map_or(Ok(()), |base| Err(Rejection::Redirected(base + &redirected_target(&request.head))))
+    }
+}
+
+/// Admits a listener of the plain stream. `passthrough` rules out a redirect.
+pub(super) fn admit(
     front: &Front,
     client: &Client,
     settings: &Mount,
     mount: &MountName,
     passthrough: bool,
-) -> Admission {
+) -> Result<Permit, Rejection> {
     let ctx = front.context();
-    let view = ctx.view.now();
-    if let Err(refuse) = check_audio(ctx, mount) {
-        let other = (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure)).flatten();
-        return other.map_or(Admission::Refused(refuse), Admission::Elsewhere);
-    }
-    if let Err(refuse) = check_mount(ctx, settings, mount) {
-        return Admission::Refused(refuse);
-    }
-    let drained = view.catalog.members.get(&view.me).is_some_and(|me| me.drained);
-    let place = match front.listeners().take(client.address.ip()) {
-        Ok(place) if !drained => return Admission::In(Some(place)),
-        place => place,
+    let elsewhere = |room| {
+        let base =
+            (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure, room, fastrand::u64(..)))??;
+        Some(Rejection::Redirected(format!("{base}{STREAM_PREFIX}{}", url_path(mount))))
     };
-    let other = (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure)).flatten();
-    match (other, place) {
-        (Some(url), _) => Admission::Elsewhere(url),
-        // Drained, and nobody else is there: better here than nowhere.
-        (None, Ok(place)) => Admission::In(Some(place)),
-        (None, Err(no_place)) => Admission::Refused(refusal_for(no_place)),
+    check_audio(ctx, mount).map_err(|refuse| elsewhere(Room::Exhausted).unwrap_or(refuse.into()))?;
+    check_mount(ctx, settings, mount)?;
+    let (view, offer) = (ctx.view.now(), Offer::new(ctx, client.address.ip(), mount));
+    let is_drained = view.catalog.members.get(&view.me).is_some_and(|me| me.drained);
+    // A drained node still serves a listener that no other node has room for.
+    let room = if is_drained { Room::Exhausted } else { offer.room() };
+    match (room > Room::Free).then(|| elsewhere(room)).flatten() {
+        Some(redirect) => Err(redirect),
+        None => Ok(offer.accept()?),
     }
 }
 
+/// Admits a listener of the numbered stream. One that `resumes` has lost its connection to another node.
+pub(super) fn admit_numbered(
+    front: &Front,
+    request: &Request,
+    settings: &Mount,
+    mount: &MountName,
+    resumes: bool,
+) -> Result<Permit, Rejection> {
+    check_mount(front.context(), settings, mount)?;
+    let offer = Offer::new(front.context(), request.from.ip(), mount);
+    offer.check_redirect(front, request, mount, fastrand::u64(..))?;
+    Ok(offer.accept_within(if resumes { Room::Overdraft } else { Room::Reserve })?)
+}
+
+fn no_bandwidth() -> Refuse {
+    Refuse::Busy("this node has as many listeners as its bandwidth (--bwlimit) allows; try again later".into())
+}
+
 /// What a listener is told who gets no place here.
-pub(super) fn refusal_for(no_place: NoPlace) -> Refuse {
+fn refusal_for(no_place: NoPlace) -> Refuse {
     Refuse::Busy(match no_place {
         NoPlace::Full => "this node has as many listeners as it may have".into(),
         NoPlace::TooMany => {

@@ -7,7 +7,7 @@ use autoradio_media::{
     FLICKS_PER_S, Position, Track,
     numbered_stream::{Piece, PieceReader},
 };
-use autoradio_policy::response_heads::{Refuse, head_of_file};
+use autoradio_policy::response_heads::{Caching, Refuse, head_of_file};
 use autoradio_text::Title;
 use serde::Serialize;
 use tokio::{
@@ -20,19 +20,20 @@ use super::{
     connection::{Front, Request},
     date,
     listener::hold::{hold_of, is_current, is_heard, is_held},
-    listener_admission::{check_mount, refusal_for},
+    listener_admission::admit_numbered,
     playlist,
 };
 use crate::{
+    bandwidth::SHORT_BURST,
     context::Context,
     metrics::Counted,
-    onair::{LiveMount, Order, Session},
+    onair::{Burst, LiveMount, Order, Session},
     origin::highest_epoch,
 };
 
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
 /// What a player has in hand: enough for its node's death, and then for the encoder's way to another.
-const BURST_US: u64 = 10_000_000;
+const BURST: Duration = Duration::from_secs(10);
 /// As other listeners are written to.
 const WRITE_EVERY: Duration = Duration::from_secs(1);
 /// How often is looked for the first frame, and for how long at least.
@@ -67,11 +68,9 @@ pub(super) async fn serve(front: Front, mut request: Request, mount: MountName) 
             None => return request.refuse(&Refuse::Other(400, "after= is EPOCH.SEQUENCE, or now".into())).await,
         },
     };
-    // No redirect: the player knows the other nodes.
-    let place = || front.listeners().take(request.from.ip()).map_err(refusal_for);
-    let _place = match check_mount(ctx, &settings, &mount).and_then(|()| place()) {
-        Ok(place) => place,
-        Err(refuse) => return request.refuse(&refuse).await,
+    let permit = match admit_numbered(&front, &request, &settings, &mount, after.is_some()) {
+        Ok(permit) => permit,
+        Err(rejection) => return rejection.send(request).await,
     };
     if !is_heard(&front, &mount, &settings, hold_of(ctx, &mount)).await {
         return request.refuse(&Refuse::SilentMount).await;
@@ -85,13 +84,14 @@ pub(super) async fn serve(front: Front, mut request: Request, mount: MountName) 
     // No frame will follow an epoch that no reachable node knows. It is from a partition, or from an earlier cluster.
     let after = after.filter(is_known);
     let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
-    let reader = match join(ctx, &live, after, packed).await {
+    let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Of(BURST)) { BURST } else { SHORT_BURST };
+    let reader = match join(ctx, &live, after, burst, packed).await {
         Ok(reader) if request.guest.stay() => reader,
         Ok(_) => return Ok(()),
         Err(refuse) => return request.refuse(&refuse).await,
     };
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
-    let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None);
+    let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None, Caching::Never, false);
     unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
     let (_counted, _awaited) = (Counted::new(&ctx.metrics), ctx.handover.stream());
@@ -120,9 +120,10 @@ async fn join(
     ctx: &Context,
     live: &LiveMount,
     after: Option<Position>,
+    burst: Duration,
     packed: Vec<String>,
 ) -> Result<PieceReader, Refuse> {
-    let began = Instant::now();
+    let (began, burst_us) = (Instant::now(), u64::try_from(burst.as_micros()).unwrap_or(u64::MAX));
     while began.elapsed() < hold_of(ctx, live.name()).clamp(JOIN_LIMIT_MIN, WRITE_LIMIT) {
         let has_next = after.is_some_and(|after| live.newest() >= Some(after));
         if has_next || is_current(ctx, live, began.elapsed()) {
@@ -132,7 +133,7 @@ async fn join(
                     "only sound in MP3, AAC, Opus, Vorbis or FLAC is numbered; ask without after=".into(),
                 ));
             }
-            if let Some(reader) = live.with_log(|log| PieceReader::new(log, after, BURST_US, packed.clone())) {
+            if let Some(reader) = live.with_log(|log| PieceReader::new(log, after, burst_us, packed.clone())) {
                 return Ok(reader);
             }
         }

@@ -4,11 +4,12 @@ use autoradio_machine::{Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_policy::{
     ClusterView,
-    balance::{best_nodes, listen_url, url_path},
+    balance::{base_url, best_nodes, redirect_target, url_path},
+    bandwidth::Room,
     forwarded::Client,
     isolation::nodes_with_audio,
     response_heads::{Refuse, document, refusal},
-    route::{PlaylistKind, STREAM_PREFIX},
+    route::PlaylistKind,
 };
 
 use super::{
@@ -68,25 +69,32 @@ pub(super) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountNa
     urls
 }
 
-/// Who came by HTTPS is never sent to HTTP: browsers would refuse it.
 fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: bool) -> Option<String> {
-    if !is_secure {
-        return listen_url(member, &view.settings.domain, mount);
-    }
-    let base = &view.loads.get(&member.id)?.load.https.url;
-    (!base.is_empty()).then(|| format!("{base}{}", url_path(mount)))
+    Some(base_at(view, member, is_secure)? + &url_path(mount))
 }
 
-/// Where a listener that cannot be served here is sent: the best other node, at the path that is never redirected again.
-pub(super) fn other_node(front: &Front, mount: &MountName, is_secure: bool) -> Option<String> {
+/// A node's URL without a path. A client that came by HTTPS is never sent to HTTP: browsers would refuse it.
+fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<String> {
+    if !is_secure {
+        return base_url(member, &view.settings.domain);
+    }
+    Some(view.loads.get(&member.id)?.load.https.url.clone()).filter(|base| !base.is_empty())
+}
+
+/// The URL, without a path, of the node for a listener that this one has only `room` for. The listener counts for that node from now on.
+pub(super) fn other_node(front: &Front, mount: &MountName, is_secure: bool, room: Room, seed: u64) -> Option<String> {
     let view = front.context().view.now();
-    let best = nodes_for(front.context(), &front.foreseen(&view), mount);
-    let members = best.iter().filter_map(|id| view.catalog.members.get(id));
-    let mut others = members.filter(|member| member.id != view.me && !member.drained);
-    let (member, url) = others.find_map(|member| Some((member, url_at(&view, member, mount, is_secure)?)))?;
-    front.sent_to(&view, member.id, mount);
-    let host_end = url.len().checked_sub(url_path(mount).len())?;
-    Some(format!("{}{STREAM_PREFIX}{}", &url[..host_end], &url[host_end..]))
+    let base_of = |node: &NodeId| base_at(&view, view.catalog.members.get(node)?, is_secure);
+    let node = if front.context().on_air.isolation().is_starved(mount) {
+        let is_drained = |node: &NodeId| view.catalog.members.get(node).is_some_and(|member| member.drained);
+        nodes_with_audio(&view, mount).into_iter().find(|node| !is_drained(node) && base_of(node).is_some())?
+    } else {
+        redirect_target(&front.foreseen(&view), mount, room, seed, |member| {
+            !is_secure || base_of(&member.id).is_some()
+        })?
+    };
+    front.sent_to(&view, node, mount);
+    base_of(&node)
 }
 
 /// The nodes for a mount's listeners, best first. If the mount is starved here, only those that have its audio.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{MountName, NodeId};
-use autoradio_policy::hls::counting_node;
+use autoradio_policy::hls::CountingNodes;
 use autoradio_proto::peer::{Fetch, Fetches, ListenersReply, ListenersRequest, listeners_request::Action};
 use tokio::{
     task::JoinSet,
@@ -25,9 +25,10 @@ pub(super) async fn keep(ctx: &Context) {
     loop {
         sleep(EVERY).await;
         let view = ctx.view.now();
+        let counting = CountingNodes::of(&view);
         let mut by_node: BTreeMap<(NodeId, MountName), Vec<Fetch>> = BTreeMap::new();
         for (mount, fetch) in ctx.hls.take_untold() {
-            by_node.entry((counting_node(&view, fetch.household), mount)).or_default().push(fetch);
+            by_node.entry((counting.node_for(fetch.household), mount)).or_default().push(fetch);
         }
         let mut calls = JoinSet::new();
         for ((node, mount), fetches) in by_node {
@@ -41,7 +42,7 @@ pub(super) async fn keep(ctx: &Context) {
                 calls.spawn(async move { ask(&ctx, node, &mount, action).await });
             }
         }
-        ctx.hls.sweep(|household| counting_node(&view, household) == view.me);
+        ctx.hls.sweep(|household| counting.node_for(household) == view.me);
         calls.join_all().await;
     }
 }
@@ -61,7 +62,8 @@ pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
 
 /// Whether a household listens already, at whichever node.
 pub(crate) async fn is_counted(ctx: &Context, mount: &MountName, household: u64) -> bool {
-    match counting_node(&ctx.view.now(), household) {
+    let counting_node = CountingNodes::of(&ctx.view.now()).node_for(household);
+    match counting_node {
         node if node == ctx.raft.node_id() => ctx.hls.counts(mount, household),
         // Where nobody can say, who may be listening is not cut off.
         node => ask(ctx, node, mount, Action::Counts(household)).await.is_none_or(|reply| reply.affected > 0),

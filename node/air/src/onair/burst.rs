@@ -22,7 +22,7 @@ pub enum Burst {
 
 impl Burst {
     /// The microseconds and the bytes that it has at least, as far as the log reaches.
-    pub(super) fn least(self, container: Option<Container>) -> (u64, usize) {
+    pub(crate) fn least(self, container: Option<Container>) -> (u64, usize) {
         match (self, container) {
             (Self::Of(time), _) => (u64::try_from(time.as_micros()).unwrap_or(u64::MAX), 0),
             (Self::Usual, Some(Container::Ogg | Container::WebM)) => PAGED,

@@ -1,6 +1,7 @@
 //! Who is waited for where a majority is missing.
 
 use autoradio_machine::{Catalog, NodeId, hex_id};
+use autoradio_policy::label::compare_names;
 
 use crate::raft::RaftHandle;
 
@@ -14,7 +15,7 @@ pub fn silent_voters(raft: &RaftHandle) -> Option<String> {
 
 fn sentence(catalog: &Catalog, silent: &[NodeId]) -> Option<String> {
     let mut names: Vec<String> = silent.iter().map(|id| label(catalog, *id)).collect();
-    names.sort();
+    names.sort_by(|a, b| compare_names(a, b));
     let (verb, there) = if names.len() == 1 { ("does", "there") } else { ("do", "on them") };
     (!names.is_empty()).then(|| {
         format!(

@@ -1,19 +1,58 @@
 use super::*;
 use crate::example::{Example, name};
 
-#[test]
-fn nodes_with_the_log_come_first() {
-    let mut it = Example::nodes(5);
-    it.on_air("/a", 2, 7, 10, &[2, 4]);
-    for seed in 0..50 {
-        let mut found = best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 9, seed);
-        found[..2].sort_unstable();
-        assert_eq!(found[..2], [2, 4]);
-        assert_eq!(found.len(), 5);
-        assert_eq!(best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 3, seed).len(), 3);
+/// How often each node is first in 3,000 playlists.
+fn firsts(it: &Example) -> Vec<u32> {
+    let mut count = vec![0; it.view.catalog.members.len()];
+    for seed in 0..3_000 {
+        count[best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 4, seed)[0] as usize - 1] += 1;
     }
-    it.log("/a", 4, 7, 10).live = false;
-    assert_eq!(best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 1, 3), [2]);
+    count
+}
+
+#[test]
+fn all_of_fifty_nodes_come_first_though_three_have_the_stream() {
+    let mut it = Example::nodes(50);
+    it.on_air("/a", 2, 7, 10, &[2, 4, 6]);
+    assert!(firsts(&it).iter().all(|count| (30..100).contains(count)), "{:?}", firsts(&it));
+}
+
+#[test]
+fn a_node_whose_listeners_get_no_audio_comes_last() {
+    let mut it = Example::nodes(3);
+    it.on_air("/a", 2, 7, 10, &[2]);
+    let log = it.log("/a", 3, 7, 5);
+    (log.live, log.listeners) = (false, 1);
+    assert!((0..50).all(|seed| best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 9, seed)[2] == 3));
+}
+
+#[test]
+fn a_node_of_a_tenth_of_the_size_gets_a_tenth_of_the_listeners() {
+    // By bandwidth, by listeners, by both, and beside a node without limits.
+    for limits in [[(100, 9_000), (10, 9_000)], [(1_000, 1_000), (1_000, 100)], [(100, 3_100), (10, 312)]] {
+        let mut it = Example::nodes(3);
+        for (id, limit) in (2..).zip(limits) {
+            let public = &mut it.member(id).public;
+            (public.bwlimit_mbit_per_s, public.max_clients) = limit;
+        }
+        let found = firsts(&it);
+        assert!((100..190).contains(&found[2]) && found[0].abs_diff(found[1]) < 170, "{limits:?}: {found:?}");
+    }
+}
+
+#[test]
+fn a_listener_is_redirected_only_to_a_node_that_is_better_off() {
+    let mut it = Example::nodes(3);
+    (1..=3).for_each(|id| it.member(id).public.bwlimit_mbit_per_s = 8);
+    it.member(3).drained = true;
+    let targets = [500_000, 950_000, 1_000_000].map(|needed| {
+        it.load(2).needed_bytes_per_s = Some(needed);
+        [Room::Reserve, Room::Exhausted].map(|room| redirect_target(&it.view, &name("/a"), room, 0, |_| true))
+    });
+    assert_eq!(targets, [[Some(2), Some(2)], [None, Some(2)], [None, None]]);
+    it.load(2).bwlimit_is_guess = true;
+    assert_eq!(redirect_target(&it.view, &name("/a"), Room::Exhausted, 0, |_| true), Some(2));
+    assert_eq!(redirect_target(&it.view, &name("/a"), Room::Exhausted, 0, |_| false), None);
 }
 
 #[test]

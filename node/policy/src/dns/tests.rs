@@ -86,6 +86,48 @@ fn orders_differ_and_are_bounded() {
     assert_eq!(firsts.len(), 20);
 }
 
+fn with_bwlimits(limits: &[u32]) -> Example {
+    let mut it = Example::nodes(u8::try_from(limits.len()).unwrap());
+    (1..).zip(limits).for_each(|(id, limit)| it.member(id).public.bwlimit_mbit_per_s = *limit);
+    it
+}
+
+#[test]
+fn behind_rotating_resolvers_listeners_follow_free_capacity() {
+    const RESPONSES: u32 = 2_000;
+    let many: Vec<u32> = (0..50).map(|n| [1_000, 500, 100][n % 3]).collect();
+    for limits in [&[100, 100, 10][..], &[1_000, 1_000, 1_000, 300, 100], &many] {
+        let it = with_bwlimits(limits);
+        let last = format!("192.0.2.{}", limits.len());
+        let share_of_response = |seed: u32| {
+            let ips = ips(&ask_by(&it, "radio.test", qtype::A, seed.into()));
+            assert!(ips.len() >= 2, "{ips:?}");
+            if ips.contains(&last) { 1.0 / ips.len() as f64 } else { 0.0 }
+        };
+        let share = (0..RESPONSES).map(share_of_response).sum::<f64>() / f64::from(RESPONSES);
+        let due = f64::from(limits[limits.len() - 1]) / f64::from(limits.iter().sum::<u32>());
+        assert!((0.7..1.4).contains(&(share / due)), "{limits:?}: {share} instead of {due}");
+    }
+}
+
+#[test]
+fn nodes_of_about_one_size_are_in_every_response() {
+    let mut it = with_bwlimits(&[100, 100, 100]);
+    it.load(1).needed_bytes_per_s = Some(2_500_000);
+    assert!((0..100).all(|seed| ask_by(&it, "radio.test", qtype::A, seed).answers.len() == 3));
+    it.load(1).needed_bytes_per_s = Some(11_250_000);
+    assert!((0..100).all(|seed| ips(&ask_by(&it, "radio.test", qtype::A, seed)) == ["192.0.2.2", "192.0.2.3"]));
+}
+
+#[test]
+fn a_much_smaller_node_is_the_second_address_of_a_large_one() {
+    let it = with_bwlimits(&[10_000, 10]);
+    for seed in 0..20 {
+        let found: Vec<_> = ask_by(&it, "radio.test", qtype::A, seed).answers.into_iter().map(|it| it.data).collect();
+        assert_eq!(found, [1, 2].map(|n| RecordData::A([192, 0, 2, n].into())));
+    }
+}
+
 #[test]
 fn every_member_has_a_name() {
     let mut it = Example::nodes(3);

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use autoradio_machine::NodeId;
 
 use super::{Certificate, Examination, Examined, Finding};
-use crate::{ClusterView, label::node_label};
+use crate::{
+    ClusterView,
+    label::{compare_names, node_label},
+};
 
 /// Clocks that NTP keeps are within milliseconds of each other: one that is this far off is not kept.
 const CLOCK_OFF_MAX_MS: u64 = 2_000;
@@ -35,7 +38,9 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
         }
         all.extend(findings.into_iter().map(|finding| (node_label(view, id), finding)));
     }
-    all.sort_by(|(a, one), (b, other)| (one.topic, &one.text, a).cmp(&(other.topic, &other.text, b)));
+    all.sort_by(|(a, one), (b, other)| {
+        (one.topic, &one.text).cmp(&(other.topic, &other.text)).then_with(|| compare_names(a, b))
+    });
     // What is the same on several nodes is said once.
     let together = |same: &[(String, Finding)]| {
         let names: Vec<&str> = same.iter().map(|(name, _)| name.as_str()).collect();

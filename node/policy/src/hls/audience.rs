@@ -31,13 +31,37 @@ pub fn household_of(id: u64) -> u64 {
     id >> SEAT_BITS << SEAT_BITS
 }
 
-/// The node that counts a household: highest random weight among the living, so that a death moves only that node's.
-#[must_use]
-pub fn counting_node(view: &ClusterView, household: u64) -> NodeId {
-    let counts = |id: &NodeId| {
-        *id == view.me || (is_alive(view, *id) && view.loads.get(id).is_some_and(|it| it.load.counts_hls))
-    };
-    view.catalog.members.keys().copied().filter(counts).max_by_key(|id| mix(household ^ mix(*id))).unwrap_or(view.me)
+/// The nodes that count households, each with its weight.
+#[derive(Clone, Debug)]
+pub struct CountingNodes {
+    me: NodeId,
+    nodes: Vec<(NodeId, u32)>,
+}
+
+impl CountingNodes {
+    /// The living nodes. A counted listener takes one of a node's `--max-clients` slots, so that limit is the weight.
+    #[must_use]
+    pub fn of(view: &ClusterView) -> Self {
+        let load = |id: &NodeId| view.loads.get(id).map(|heard| &heard.load);
+        let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
+        let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
+        let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
+        // All nodes must agree, and a version that does not report its need uses no weights.
+        if nodes.iter().any(|(id, _)| load(id).is_some_and(|it| it.needed_bytes_per_s.is_none())) {
+            nodes.iter_mut().for_each(|(_, weight)| *weight = 1);
+        }
+        Self { me: view.me, nodes }
+    }
+
+    /// The node that counts a household: by weighted rendezvous hashing, so that a death moves only that node's households.
+    #[must_use]
+    pub fn node_for(&self, household: u64) -> NodeId {
+        let rank = |(id, weight): &(NodeId, u32)| {
+            let uniform = mix(household ^ mix(*id)) as f64 / u64::MAX as f64;
+            (uniform.ln() / f64::from(*weight), *id)
+        };
+        self.nodes.iter().map(rank).max_by(|a, b| a.0.total_cmp(&b.0)).map_or(self.me, |(_, id)| id)
+    }
 }
 
 /// How often a household fetched each of the last segments.

@@ -43,7 +43,7 @@ fn all_nodes_agree_on_who_counts_and_twins_are_two() {
     let households: Vec<_> = (0..100).map(|n| household([192, 0, 2, n].into(), "mpv", "")).collect();
     let counting = |it: &Example, me| {
         let view = ClusterView { me, ..it.view.clone() };
-        households.iter().map(|household| counting_node(&view, *household)).collect::<Vec<_>>()
+        households.iter().map(|household| CountingNodes::of(&view).node_for(*household)).collect::<Vec<_>>()
     };
     let before = counting(&it, 1);
     assert!(before == counting(&it, 2) && (1..=5).all(|node| before.contains(&node)));
@@ -51,6 +51,21 @@ fn all_nodes_agree_on_who_counts_and_twins_are_two() {
     assert!(before.iter().zip(counting(&it, 1)).all(|(before, after)| (*before == 3) == (*before != after)));
     let mut seats = Seats::default();
     assert_eq!([5, 6, 5, 7, 6, 7].map(|segment| seats.take(segment)), [0, 0, 1, 0, 1, 1]);
+}
+
+#[test]
+fn a_small_node_counts_few_households_once_all_nodes_use_weights() {
+    let mut it = Example::nodes(3);
+    for (id, max_clients) in [(1, 1_000), (2, 1_000), (3, 100)] {
+        it.member(id).public.max_clients = max_clients;
+        (it.load(id).counts_hls, it.load(id).needed_bytes_per_s) = (true, Some(0));
+    }
+    let nodes = CountingNodes::of(&it.view);
+    assert!((70..130).contains(&(0..2_100).filter(|household| nodes.node_for(*household) == 3).count()));
+    it.load(2).needed_bytes_per_s = None;
+    let (nodes, mix) = (CountingNodes::of(&it.view), crate::seeded_hash::mix);
+    let of_earlier_version = |household: u64| (1..=3).max_by_key(|id| mix(household ^ mix(*id)));
+    assert!((0..2_100).all(|household| Some(nodes.node_for(household)) == of_earlier_version(household)));
 }
 
 #[test]

@@ -3,7 +3,11 @@
 use autoradio_machine::NodeId;
 
 use super::survival;
-use crate::{ClusterView, label::node_label, reach};
+use crate::{
+    ClusterView,
+    label::{node_label, sorted_labels},
+    reach,
+};
 
 /// Why a member may not be removed now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -52,7 +56,7 @@ pub fn check_removal(view: &ClusterView, id: NodeId) -> Result<(), UnsafeRemoval
     if live.len() >= quorum {
         return Ok(());
     }
-    let silent = silent.into_iter().map(|voter| node_label(view, voter)).collect();
+    let silent = sorted_labels(view, silent);
     Err(UnsafeRemoval::Quorum { name, voters: rest.len(), live: live.len(), quorum, silent })
 }
 

@@ -35,6 +35,15 @@ struct Taken {
     by: BTreeMap<Block, usize>,
 }
 
+impl Taken {
+    fn has_many(&self, blocks: &[Block]) -> bool {
+        blocks
+            .iter()
+            .zip([FEW_AT_HOME, FEW_AT_SITE])
+            .any(|(block, few)| self.by.get(block).is_some_and(|has| *has >= few))
+    }
+}
+
 /// Why there is no place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoPlace {
@@ -66,8 +75,7 @@ impl Fair {
             return Err(NoPlace::Full);
         }
         let blocks = blocks(address);
-        let has_many = |(block, few): (&Block, usize)| taken.by.get(block).is_some_and(|has| *has >= few);
-        if free <= self.inner.most / KEPT && blocks.iter().zip([FEW_AT_HOME, FEW_AT_SITE]).any(has_many) {
+        if free <= self.inner.most / KEPT && taken.has_many(&blocks) {
             return Err(NoPlace::TooMany);
         }
         taken.all += 1;
@@ -75,6 +83,12 @@ impl Fair {
             *taken.by.entry(*block).or_default() += 1;
         }
         Ok(Share { fair: self.clone(), address })
+    }
+
+    /// Whether an address has more than a few slots. A private address never has.
+    #[must_use]
+    pub fn has_many(&self, address: IpAddr) -> bool {
+        self.taken().has_many(&blocks(address))
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {

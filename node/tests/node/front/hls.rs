@@ -8,13 +8,13 @@ fn numbers(body: &str) -> Vec<u32> {
 }
 
 /// Head and body.
-async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
+pub(super) async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
     let answer = ask(context, &format!("GET {target} HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n")).await;
     answer.split_once("\r\n\r\n").map(|(head, body)| (head.to_owned(), body.to_owned())).expect("a head")
 }
 
 /// The number of the first segment in a mount's playlist.
-async fn first_listed(context: &Context, mount: &str, agent: &str) -> u64 {
+pub(super) async fn first_listed(context: &Context, mount: &str, agent: &str) -> u64 {
     let (head, playlist) = get(context, &format!("{mount}.m3u8"), agent).await;
     assert!(head.contains(" 200 ") && head.contains("Connection: close\r\n"), "{head}{playlist}");
     let first = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")?.split_once(".mp3?v=")?.0.parse().ok());

@@ -17,6 +17,9 @@ impl Listener {
     /// Has it hear another mount once its chunk is written.
     pub(super) fn move_to(&mut self, ctx: &Context, mount: MountName) {
         self.listening = ctx.on_air.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
+        if let Some(permit) = &mut self.permit {
+            (permit.bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), &mount);
+        }
         self.progress.rejoins = true;
         self.progress.visit.moves_to(&mount);
         self.attendance = Some(ctx.on_air.audience().attend(&mount, self.progress.session.clone()));

@@ -1,0 +1,117 @@
+//! The bandwidth that a node's listeners need, and whether `--bwlimit` has room for another.
+//!
+//! The need is computed from bit rates. A measured rate would lag behind a crowd, and cannot exceed what a congested link carries.
+
+mod ledger;
+#[cfg(test)]
+mod tests;
+
+pub use ledger::Ledger;
+
+use autoradio_machine::{Member, MountName};
+
+use crate::{ClusterView, Load, fitness::FULL_PERCENT};
+
+/// The bit rate that is assumed until a mount's is known: the most common one.
+const ASSUMED_BITS_PER_S: u64 = 128_000;
+/// Ethernet, IP and TCP headers add 6 to 8 % to the audio. The rest is for TLS, titles and retransmissions.
+const OVERHEAD_PERCENT: u64 = 10;
+/// From this share of the limit on, an address that has many listeners gets no more, as with `--max-clients`.
+const SCARCE_PERCENT: u64 = 75;
+/// Players that already listen are served up to this share. It uses the part of the overhead that is rarely needed.
+const OVERDRAFT_PERCENT: u64 = 105;
+
+/// A rate of payload with the overhead of the network.
+#[must_use]
+pub fn with_overhead(bytes_per_s: u64) -> u64 {
+    bytes_per_s.saturating_mul(100 + OVERHEAD_PERCENT) / 100
+}
+
+/// What one listener needs on the wire. A bit rate of 0 is an unknown one.
+#[must_use]
+pub fn listener_bytes_per_s(bits_per_s: u64) -> u64 {
+    with_overhead(if bits_per_s == 0 { ASSUMED_BITS_PER_S } else { bits_per_s }.div_ceil(8))
+}
+
+/// A mount's bit rate as its origin reports it; 0 if it is unknown.
+#[must_use]
+pub fn reported_bits_per_s(view: &ClusterView, mount: &MountName) -> u64 {
+    let at_origin = || view.loads.get(&view.catalog.origins.get(mount)?.origin.node)?.load.mounts.get(mount);
+    at_origin().map_or(0, |log| log.bitrate_bits_per_s)
+}
+
+/// A node's `--bwlimit`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Limit {
+    /// 0 for no limit.
+    pub mbit_per_s: u32,
+    /// Whether neither the operator nor the network device gave it. A guess redirects listeners, but never refuses one.
+    pub is_guess: bool,
+}
+
+/// Whether a node has room for one more listener, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Room {
+    /// It has.
+    Free,
+    /// Only in its reserve, which is for listeners that cannot go to a node with free room.
+    Reserve,
+    /// Only for a player that already listens, and comes from another node.
+    Overdraft,
+    /// It has none.
+    Exhausted,
+}
+
+impl Limit {
+    /// The limit of a node, as the others see it.
+    #[must_use]
+    pub fn of(member: &Member, load: &Load) -> Self {
+        Self { mbit_per_s: member.public.bwlimit_mbit_per_s, is_guess: load.bwlimit_is_guess }
+    }
+
+    /// `None` for no limit.
+    #[must_use]
+    pub fn bytes_per_s(self) -> Option<u64> {
+        (self.mbit_per_s > 0).then(|| u64::from(self.mbit_per_s) * 125_000)
+    }
+
+    fn share(self, percent: u64) -> u64 {
+        self.bytes_per_s().map_or(u64::MAX, |limit| limit * percent / 100)
+    }
+
+    /// The room for a listener that needs `more_bytes_per_s`, on a node that needs `needed_bytes_per_s` without it.
+    #[must_use]
+    pub fn room(self, needed_bytes_per_s: u64, more_bytes_per_s: u64) -> Room {
+        let after = needed_bytes_per_s.saturating_add(more_bytes_per_s);
+        let fits = after <= self.share(100);
+        if fits && needed_bytes_per_s < self.share(FULL_PERCENT) {
+            Room::Free
+        } else if fits || self.is_guess {
+            Room::Reserve
+        } else if after <= self.share(OVERDRAFT_PERCENT) {
+            Room::Overdraft
+        } else {
+            Room::Exhausted
+        }
+    }
+
+    /// Whether the remaining bandwidth is kept for addresses that have few listeners.
+    #[must_use]
+    pub fn is_scarce(self, needed_bytes_per_s: u64) -> bool {
+        !self.is_guess && needed_bytes_per_s >= self.share(SCARCE_PERCENT)
+    }
+}
+
+/// What a node needs or sends, whichever is more. What it sends includes the traffic of other programs.
+#[must_use]
+pub fn used_bytes_per_s(load: &Load) -> u64 {
+    load.sent_bytes_per_s.max(load.needed_bytes_per_s.unwrap_or(0))
+}
+
+/// Whether a node would accept a listener that was redirected to it.
+#[must_use]
+pub fn has_room(member: &Member, load: &Load, listener_bytes_per_s: u64) -> bool {
+    let needed_bytes_per_s = load.needed_bytes_per_s.unwrap_or(load.sent_bytes_per_s);
+    (member.public.max_clients == 0 || load.listeners < member.public.max_clients)
+        && Limit::of(member, load).room(needed_bytes_per_s, listener_bytes_per_s) <= Room::Reserve
+}

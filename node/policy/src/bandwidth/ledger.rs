@@ -1,0 +1,116 @@
+//! The running sum of the bandwidth that one node needs.
+
+use std::collections::BTreeMap;
+
+use autoradio_machine::MountName;
+
+use super::{listener_bytes_per_s, with_overhead};
+
+/// How long the fetches of a segment count after the first one. A segment is listed for 24 s, and new players start at an old one.
+const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
+/// What an HLS player needs beside its segments: two connections with their headers, and a playlist, every six seconds.
+const HLS_REQUEST_BYTES_PER_S: u64 = 500;
+/// Bursts may fill the link for this long. A crowd's bursts would fill it for many seconds, in which listeners run dry and
+/// redirects are lost.
+const BURSTS_BACKLOG_MAX_MS: u64 = 500;
+
+/// The bandwidth that a node needs. Every change shows in the sum at once.
+#[derive(Clone, Debug, Default)]
+pub struct Ledger {
+    mounts: BTreeMap<MountName, Demand>,
+    needed_bytes_per_s: u64,
+    /// The bytes of bursts that the link had yet to carry at `backlog_at_ms`.
+    backlog_bytes: u64,
+    backlog_at_ms: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Demand {
+    listeners: u64,
+    listener_bytes_per_s: u64,
+    /// By segment number.
+    segments: BTreeMap<u64, Fetches>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Fetches {
+    first_ms: u64,
+    bytes_per_s: u64,
+}
+
+impl Demand {
+    fn bytes_per_s(&self) -> u64 {
+        // Each player fetches each segment once, from one node. So the most fetched segment shows this node's share of the players,
+        // however they move between nodes, and a cache counts as one.
+        let hls = self.segments.values().map(|fetches| fetches.bytes_per_s).max().unwrap_or(0);
+        self.listeners.saturating_mul(self.listener_bytes_per_s).saturating_add(hls)
+    }
+}
+
+impl Ledger {
+    /// The sum.
+    #[must_use]
+    pub fn needed_bytes_per_s(&self) -> u64 {
+        self.needed_bytes_per_s
+    }
+
+    /// Counts a listener. `bits_per_s` is the mount's current bit rate, which applies to its other listeners too. Returns the new sum.
+    pub fn add_listener(&mut self, mount: &MountName, bits_per_s: u64) -> u64 {
+        self.change(mount, |demand| {
+            demand.listeners += 1;
+            if bits_per_s > 0 || demand.listeners == 1 {
+                demand.listener_bytes_per_s = listener_bytes_per_s(bits_per_s);
+            }
+        });
+        self.needed_bytes_per_s
+    }
+
+    /// Undoes one [`Self::add_listener`].
+    pub fn remove_listener(&mut self, mount: &MountName) {
+        self.change(mount, |demand| demand.listeners = demand.listeners.saturating_sub(1));
+    }
+
+    /// Counts a new listener's burst, if the bandwidth that nobody needs carries it soon. A burst that is alone always fits.
+    pub fn try_add_burst(&mut self, bytes: u64, limit_bytes_per_s: u64, now_ms: u64) -> bool {
+        let spare_bytes_per_s = limit_bytes_per_s.saturating_sub(self.needed_bytes_per_s);
+        let carried_in = |ms: u64| spare_bytes_per_s.saturating_mul(ms) / 1_000;
+        self.backlog_bytes = self.backlog_bytes.saturating_sub(carried_in(now_ms.saturating_sub(self.backlog_at_ms)));
+        self.backlog_at_ms = self.backlog_at_ms.max(now_ms);
+        let after = self.backlog_bytes.saturating_add(bytes);
+        let fits = self.backlog_bytes == 0 || after <= carried_in(BURSTS_BACKLOG_MAX_MS);
+        if fits {
+            self.backlog_bytes = after;
+        }
+        fits
+    }
+
+    /// Counts a fetch of an HLS segment that has `bytes_per_s` for each second that it plays.
+    pub fn add_fetch(&mut self, mount: &MountName, segment: u64, bytes_per_s: u64, now_ms: u64) {
+        self.change(mount, |demand| {
+            let fetches = demand.segments.entry(segment).or_insert(Fetches { first_ms: now_ms, bytes_per_s: 0 });
+            fetches.bytes_per_s =
+                fetches.bytes_per_s.saturating_add(with_overhead(bytes_per_s) + HLS_REQUEST_BYTES_PER_S);
+        });
+    }
+
+    /// Takes the mounts' current bit rates, and what the node needs beside these listeners. Forgets old segments.
+    /// Returns the new sum.
+    pub fn refresh(&mut self, bits_per_s: impl Fn(&MountName) -> u64, other_bytes_per_s: u64, now_ms: u64) -> u64 {
+        self.mounts.retain(|mount, demand| {
+            let known = Some(bits_per_s(mount)).filter(|bits_per_s| *bits_per_s > 0);
+            demand.listener_bytes_per_s = known.map_or(demand.listener_bytes_per_s, listener_bytes_per_s);
+            demand.segments.retain(|_, fetches| now_ms < fetches.first_ms + SEGMENT_COUNTS_FOR_MS);
+            demand.listeners > 0 || !demand.segments.is_empty()
+        });
+        self.needed_bytes_per_s =
+            self.mounts.values().map(Demand::bytes_per_s).fold(other_bytes_per_s, u64::saturating_add);
+        self.needed_bytes_per_s
+    }
+
+    fn change(&mut self, mount: &MountName, change: impl FnOnce(&mut Demand)) {
+        let demand = self.mounts.entry(mount.clone()).or_default();
+        let others = self.needed_bytes_per_s.saturating_sub(demand.bytes_per_s());
+        change(demand);
+        self.needed_bytes_per_s = others.saturating_add(demand.bytes_per_s());
+    }
+}
