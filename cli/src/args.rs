@@ -101,6 +101,9 @@ pub(crate) enum Command {
         /// Show it again every 2 seconds
         #[arg(short, long)]
         watch: bool,
+        /// Show all problems, nodes and mounts, also if they do not fit the terminal. A pipe and JSON always get all
+        #[arg(short, long)]
+        all: bool,
     },
     #[command(flatten)]
     Ops(OpsCommand),

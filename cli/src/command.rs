@@ -19,7 +19,7 @@ use crate::{
     login::{Bearer, Login},
     mount_settings::Settings,
     render::{self, Look},
-    sanitize,
+    sanitize, screen,
 };
 
 /// What a command came to.
@@ -52,7 +52,7 @@ impl Session {
     /// Runs a command.
     pub(crate) async fn run(&self, command: &Command) -> Result<Outcome, CliError> {
         match command {
-            Command::Status { .. } => self.status().await,
+            Command::Status { all, .. } => self.status(*all).await,
             Command::Ops(command) => self.operate(command).await,
             Command::CreateMount { name, username, settings } => self.create(name, username, settings.to_wire()).await,
             Command::CreateTranscodingMount { name, transcode, settings } => {
@@ -102,11 +102,12 @@ impl Session {
         }
     }
 
-    async fn status(&self) -> Result<Outcome, CliError> {
+    async fn status(&self, all: bool) -> Result<Outcome, CliError> {
         let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
         let reply = self.ask("status", Effect::Reads, ask).await?;
         let exit = Exit::of_health(&reply.health);
-        let outcome = self.done(|| render::status(&reply, self.look), || json::Status::from(reply.clone()));
+        let rows = screen::rows().filter(|_| !all && self.look.width.is_some());
+        let outcome = self.done(|| render::status(&reply, self.look, rows), || json::Status::from(reply.clone()));
         Ok(Outcome { exit, ..outcome })
     }
 

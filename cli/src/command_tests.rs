@@ -115,7 +115,7 @@ async fn every_answer_has_its_exit_code() {
     let edit =
         Command::EditMount { name: name(), username: Some("b".into()), settings: Settings::default(), clear: vec![] };
     let commands = [
-        (Command::Status { watch: false }, Exit::Degraded),
+        (Command::Status { watch: false, all: false }, Exit::Degraded),
         (Command::ListMounts, Exit::Failed),
         (Command::ShowMount { name: name() }, Exit::NotFound),
         (edit, Exit::Conflict),
@@ -133,7 +133,7 @@ async fn every_answer_has_its_exit_code() {
 #[tokio::test]
 async fn answers_are_json_and_harmless() {
     let session = with_daemon("json", Output::Json);
-    let status = session.run(&Command::Status { watch: false }).await.unwrap();
+    let status = session.run(&Command::Status { watch: false, all: false }).await.unwrap();
     assert!(!status.text.contains('\u{1b}'), "{}", status.text);
     let json: serde_json::Value = serde_json::from_str(&status.text).unwrap();
     assert_eq!((&json["voters"], &json["mounts"][0]["title"]), (&3.into(), &"a\u{1b}[2J".into()));

@@ -7,6 +7,7 @@ use crate::args::Args;
 /// For the commands that have none of their own. A command is shown all that begin with its words.
 const EXAMPLES: &[&str] = &[
     "status --watch",
+    "status --all",
     "doctor",
     "check --mount /live.mp3",
     "import /etc/icecast2/icecast.xml --dry-run",

@@ -53,9 +53,6 @@ use crate::{
 /// Between two screens of `status --watch`.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// Height of a terminal that does not tell.
-const ROWS: u16 = 24;
-
 /// Width of a terminal that does not tell.
 const WIDTH: u16 = 80;
 
@@ -94,7 +91,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
         return send::run(what, args.login, args.tls.cacert, args.output);
     }
     let env = |name: &str| std::env::var(name).ok();
-    let watch = matches!(args.command, Command::Status { watch: true });
+    let watch = matches!(args.command, Command::Status { watch: true, .. });
     let session = Session {
         target: Target::choose(args.socket, args.server.as_deref(), tls::Files::choose(args.tls, env), env)?,
         login: Login::choose(args.login, env)?,
@@ -120,12 +117,11 @@ fn run(args: Args) -> Result<Exit, CliError> {
 
 /// Shows it again and again, until it is interrupted or nobody reads it any more.
 async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
-    let is_screen = session.output == Output::Table && io::stdout().is_terminal();
     loop {
         // The window may have another size by now.
         let session = Session { look: look(), ..session.clone() };
-        let rows = || crossterm::terminal::size().ok().map(|(_, rows)| rows).filter(|rows| *rows > 0).unwrap_or(ROWS);
-        let show = |text: &str| if is_screen { print(&screen::redraw(text, rows().into())) } else { print(text) };
+        let rows = screen::rows().filter(|_| session.output == Output::Table);
+        let show = |text: &str| rows.map_or_else(|| print(text), |rows| print(&screen::redraw(text, rows)));
         match session.run(command).await {
             Ok(outcome) => show(&outcome.text)?,
             Err(error @ CliError::Usage(_)) => return Err(error),

@@ -1,4 +1,15 @@
-//! One screen of `status --watch`. Pure.
+//! The screen that `status` fills.
+
+use std::io::{self, IsTerminal};
+
+/// Height of a terminal that does not report one.
+const ROWS: u16 = 24;
+
+/// The height of the terminal; `None` if standard output is not one.
+pub(crate) fn rows() -> Option<usize> {
+    let reported = || crossterm::terminal::size().ok().map(|(_, rows)| rows).filter(|rows| *rows > 0);
+    io::stdout().is_terminal().then(|| reported().unwrap_or(ROWS).into())
+}
 
 /// What draws a text over the last one, without flicker, on a terminal of so many rows. What does not fit is left out at the end:
 /// health and problems come first.
@@ -7,7 +18,7 @@ pub(crate) fn redraw(text: &str, rows: usize) -> String {
     // The cursor takes the last row.
     if lines.len() >= rows {
         let hidden = lines.split_off(rows.saturating_sub(2)).len();
-        lines.push(format!("… and {hidden} more lines: radioctl status shows all"));
+        lines.push(format!("… and {hidden} more lines: radioctl status --all"));
     }
     let lines: String = lines.iter().map(|line| format!("\u{1b}[K{line}\n")).collect();
     // To the top left corner; long lines are not wrapped meanwhile; all below is erased.

@@ -23,8 +23,9 @@ pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
 }
 
 /// All mounts, a line each.
-pub(super) fn overview(mounts: &[MountInfo], look: Look) -> String {
-    if mounts.is_empty() {
+pub(super) fn overview<'a>(mounts: impl IntoIterator<Item = &'a MountInfo>, look: Look) -> String {
+    let mut mounts = mounts.into_iter().peekable();
+    if mounts.peek().is_none() {
         return "No mounts yet. Make one: radioctl create-mount /live.mp3\n".into();
     }
     let columns = [
@@ -41,7 +42,7 @@ pub(super) fn overview(mounts: &[MountInfo], look: Look) -> String {
         let now = if has_no_title { format!("({})", playing.reason) } else { mount.title.clone() };
         vec![mount.name.clone(), origin(mount), playing::brief(&playing), codec(mount), count(mount.listeners), now]
     };
-    table(look, &columns, mounts.iter().map(row).collect())
+    table(look, &columns, mounts.map(row).collect())
 }
 
 /// One mount, as it is and as it is set.

@@ -7,7 +7,7 @@ use autoradio_proto::admin::{MountInfo, Playing};
 use super::{Colour, Look};
 use crate::{duration, on_air::playing_of, sanitize};
 
-/// `status` and `check` name this many impaired mounts and count the rest, so that they fit on a screen.
+/// `check` names this many impaired mounts and counts the rest.
 const NAMED_MAX: usize = 5;
 
 fn after(separator: &str, text: &str) -> String {

@@ -1,8 +1,8 @@
 //! `status`: one screen.
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
-use autoradio_proto::admin::{NodeInfo, StatusReply};
+use autoradio_proto::admin::{MountInfo, NodeInfo, StatusReply};
 
 use super::{
     Colour, Look, mount, playing,
@@ -15,21 +15,92 @@ use crate::{
     sanitize,
 };
 
-/// The whole screen.
-pub(crate) fn status(reply: &StatusReply, look: Look) -> String {
-    let mut out = headline(reply, look);
-    out += &playing::warnings(playing::impaired_mounts(reply.mounts.iter()), look);
+/// The lines of the two tables that are no rows: an empty one and the header each.
+const TABLE_LINES: usize = 4;
+
+/// The status. With `rows`, it fits a terminal of that height: each part shows its most important items, and counts the others.
+pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> String {
+    let headline = headline(reply, look);
     // Without a majority, the first problem says it, and with figures.
-    if reply.quorum || reply.problems.is_empty() {
-        out += &format!("{}\n", look.wrap(&survival(reply), 0));
+    let is_said = !reply.quorum && !reply.problems.is_empty();
+    let survival = if is_said { String::new() } else { format!("{}\n", look.wrap(&survival(reply), 0)) };
+    let (warnings, mut nodes, mut mounts) = (warnings(reply, look), nodes_by_urgency(reply), mounts_by_urgency(reply));
+    let heights = [warnings.iter().map(|it| it.lines().count()).collect(), vec![1; nodes.len()], vec![1; mounts.len()]];
+    // The shell's prompt takes the last row.
+    let taken = headline.lines().count() + survival.lines().count() + TABLE_LINES + 1;
+    let shown = share_lines(&heights, rows.map_or(usize::MAX, |rows| rows.saturating_sub(taken)));
+    let [more_warnings, more_nodes, more_mounts] =
+        [(0, "problem"), (1, "node"), (2, "mount")].map(|(part, noun)| match heights[part].len() - shown[part] {
+            0 => String::new(),
+            hidden => format!("… and {}: radioctl status --all\n", plural(hidden, &format!("more {noun}"))),
+        });
+    let (problems, impaired) = warnings[..shown[0]].split_at(shown[0].min(reply.problems.len()));
+    nodes.truncate(shown[1]);
+    nodes.sort_by(|a, b| {
+        let is_well = |node: &NodeInfo| more_nodes.is_empty() || !needs_attention(node);
+        is_well(a).cmp(&is_well(b)).then_with(|| alphanumeric_sort::compare_str(&a.name, &b.name))
+    });
+    mounts.truncate(shown[2]);
+    let (nodes, mounts) = (node_table(&nodes, look), mount::overview(mounts, look));
+    let (impaired, problems) = (impaired.concat(), problems.concat());
+    format!("{headline}{impaired}{survival}{problems}{more_warnings}\n{nodes}{more_nodes}\n{mounts}{more_mounts}")
+}
+
+/// How many items of each part fit into `lines`, given the height of each item. The parts take turns, and each shows at least one.
+/// A part that is cut needs one more line, which says so.
+fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
+    let height = |part: usize, shown: usize| {
+        heights[part][..shown].iter().sum::<usize>() + usize::from(shown < heights[part].len())
+    };
+    let fits = |shown: [usize; 3]| (0..3).map(|part| height(part, shown[part])).sum::<usize>() <= lines;
+    let all = heights.each_ref().map(Vec::len);
+    if fits(all) {
+        return all;
     }
-    for problem in &reply.problems {
-        let sign = if reply.quorum { look.paint(Colour::Poor, "!") } else { look.paint(Colour::Bad, "!") };
-        out += &format!("{sign} {}\n", look.wrap(&sanitize::line(problem), 2));
+    let mut shown = all.map(|count| count.min(1));
+    loop {
+        let before = shown;
+        for part in 0..3 {
+            let mut more = shown;
+            more[part] = all[part].min(shown[part] + 1);
+            if fits(more) {
+                shown = more;
+            }
+        }
+        if shown == before {
+            return shown;
+        }
     }
-    out += &format!("\n{}", nodes(&reply.nodes, look));
-    out += &format!("\n{}", mount::overview(&reply.mounts, look));
-    out
+}
+
+/// The cluster's problems, then the impaired mounts, busiest first. Each ends with a line feed.
+fn warnings(reply: &StatusReply, look: Look) -> Vec<String> {
+    let sign = look.paint(if reply.quorum { Colour::Poor } else { Colour::Bad }, "!");
+    let problems = reply.problems.iter().map(|problem| format!("{sign} {}\n", look.wrap(&sanitize::line(problem), 2)));
+    let impaired = mounts_by_urgency(reply).into_iter().take_while(|mount| playing_of(mount).impaired);
+    problems.chain(impaired.map(|mount| playing::warnings([playing::playing_sentence(mount)], look))).collect()
+}
+
+/// Impaired mounts first, then the busiest, then those that are on air.
+fn mounts_by_urgency(reply: &StatusReply) -> Vec<&MountInfo> {
+    let mut mounts: Vec<_> = reply.mounts.iter().collect();
+    mounts.sort_by(|a, b| alphanumeric_sort::compare_str(&a.name, &b.name));
+    mounts.sort_by_cached_key(|mount| Reverse((playing_of(mount).impaired, mount.listeners, is_on_air(mount))));
+    mounts
+}
+
+/// Unreachable nodes first, then others that need attention, then the leader, then the busiest.
+fn nodes_by_urgency(reply: &StatusReply) -> Vec<&NodeInfo> {
+    let mut nodes: Vec<_> = reply.nodes.iter().collect();
+    nodes.sort_by(|a, b| alphanumeric_sort::compare_str(&a.name, &b.name));
+    nodes.sort_by_key(|node| {
+        Reverse((node.state == "silent", needs_attention(node), node.role == "leader", node.listeners))
+    });
+    nodes
+}
+
+fn needs_attention(node: &NodeInfo) -> bool {
+    node.state != "ok" || !node.unreached_by.is_empty()
 }
 
 /// What it is, how it is, and the sums.
@@ -79,7 +150,7 @@ pub(super) fn survival(reply: &StatusReply) -> String {
     }
 }
 
-fn nodes(nodes: &[NodeInfo], look: Look) -> String {
+fn node_table(nodes: &[&NodeInfo], look: Look) -> String {
     // Icecast has no column: it runs everywhere or nowhere, and where it crashed is among the problems.
     let columns = [
         ("NODE", Column::Cut),
@@ -90,7 +161,7 @@ fn nodes(nodes: &[NodeInfo], look: Look) -> String {
         ("UP", Column::Text),
         ("VERSION", Column::Text),
     ];
-    table(look, &columns, nodes.iter().map(node).collect())
+    table(look, &columns, nodes.iter().copied().map(node).collect())
 }
 
 fn node(node: &NodeInfo) -> Vec<String> {
@@ -127,6 +198,59 @@ mod tests {
     use super::{super::example, *};
 
     const TERMINAL: Look = Look { width: Some(80), colour: false };
+
+    fn status(reply: &StatusReply, look: Look) -> String {
+        super::status(reply, look, look.width.map(|_| 24))
+    }
+
+    /// 50 nodes and 1,000 mounts, of which `failed` each have a problem.
+    fn large(failed: u32) -> StatusReply {
+        let (healthy, impaired) = (example::healthy(), example::impaired());
+        let node = |n| NodeInfo {
+            name: format!("host{n}"),
+            state: if n <= failed { "silent" } else { "ok" }.into(),
+            listeners: n,
+            ..healthy.nodes[1].clone()
+        };
+        let mount = |n| {
+            let like = if n <= failed { &impaired.mounts[0] } else { &healthy.mounts[1] };
+            MountInfo { name: format!("/station{n}.mp3"), listeners: n, ..like.clone() }
+        };
+        let problem = |n| {
+            format!("host{n} was not heard for 98 s. Start autoradio-node there, or remove it if it is gone for good.")
+        };
+        StatusReply {
+            nodes: (1..=50).rev().map(node).collect(),
+            mounts: (1..=1_000).map(mount).collect(),
+            problems: (1..=failed).map(problem).collect(),
+            ..healthy.clone()
+        }
+    }
+
+    #[test]
+    fn a_large_cluster_shows_problems_and_then_the_busiest() {
+        insta::assert_snapshot!(status(&large(1), TERMINAL));
+    }
+
+    #[test]
+    fn it_fills_the_screen_and_no_more() {
+        for (failed, rows) in [0, 1, 20, 50].into_iter().flat_map(|failed| [16, 24, 70].map(|rows| (failed, rows))) {
+            let text = super::status(&large(failed), TERMINAL, Some(rows));
+            assert!(fits(&text) && text.lines().count() == rows - 1, "{text}");
+        }
+    }
+
+    #[test]
+    fn without_a_height_nothing_is_left_out_and_host2_comes_before_host10() {
+        let text = super::status(&large(20), Look::default(), None);
+        let first_words =
+            |start| text.lines().filter(move |line| line.starts_with(start)).filter_map(|line| line.split(' ').next());
+        assert!(first_words("host").eq((1..=50).map(|n| format!("host{n}"))), "{text}");
+        assert_eq!(
+            [first_words("/station").count(), first_words("!").count(), first_words("…").count()],
+            [1_000, 40, 0]
+        );
+    }
 
     fn fits(text: &str) -> bool {
         // Wide characters are in titles only, which are cut by comfy-table itself.
