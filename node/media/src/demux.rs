@@ -99,7 +99,7 @@ impl Track {
     pub fn of(log: &MountLog) -> Option<Arc<Self>> {
         let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
         let mut demuxer = Demuxer::at(log, last.position);
-        let packed = demuxer.push(log.container(last.position.epoch)?, last).map(|(track, _)| track);
+        let packed = demuxer.push(log.container(last.position.epoch)?, &last).map(|(track, _)| track);
         packed.or(demuxer.stream.map(|stream| stream.track))
     }
 }

@@ -137,7 +137,7 @@ fn silence_and_renditions_continue_every_audio_format() {
         assert!(is_padded || options.contains("speex") || options.contains("lame -q"), "{case}: {silent_bits_per_s}");
         splice(&mut log, content_type, rendition);
         splice(&mut log, content_type, cuts(content_type, &source));
-        assert!(log.frames().all(|frame| log.change(frame).is_none()), "{case}: listeners would be disconnected");
+        assert!(log.frames().all(|frame| log.change(&frame).is_none()), "{case}: listeners would be disconnected");
 
         let samples = decode(&log, &case);
         let peaks =

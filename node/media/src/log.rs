@@ -10,6 +10,8 @@ use crate::{Frame, FrameKind, LogError, Position, hls::SegmentMark};
 
 mod epoch;
 mod fork;
+mod frames;
+mod history;
 mod marks;
 mod progress;
 mod read;
@@ -20,6 +22,7 @@ mod property_tests;
 mod tests;
 
 use epoch::Epoch;
+use frames::Frames;
 pub use progress::Progress;
 
 /// Epochs that have begun and have no frames yet: one each time that a source comes and goes without sending any. Of
@@ -68,7 +71,7 @@ pub struct JoinPoint {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MountLog {
     limits: LogLimits,
-    frames: VecDeque<Frame>,
+    frames: Frames,
     /// Epochs of the frames that are there, and the one that has begun.
     epochs: VecDeque<Epoch>,
     /// In order of position.
@@ -94,19 +97,13 @@ fn cost_bytes(frame: &Frame) -> usize {
     frame.data.len() + FRAME_OVERHEAD_BYTES
 }
 
-/// The same bytes in a buffer of their own, which is what is kept. They come as a piece of what a source or another node
-/// sent at once, and would keep all of that: forty times as much for an MP3 frame that was read alone.
-fn own(data: &Bytes) -> Bytes {
-    Bytes::copy_from_slice(data)
-}
-
 impl MountLog {
     /// An empty log.
     #[must_use]
     pub fn new(limits: LogLimits) -> Self {
         Self {
             limits,
-            frames: VecDeque::new(),
+            frames: Frames::default(),
             epochs: VecDeque::new(),
             progress: VecDeque::new(),
             header: None,
@@ -168,7 +165,7 @@ impl MountLog {
     /// is not from before the oldest frame is nothing.
     pub fn set_header(&mut self, header: Frame) {
         if self.oldest().is_none_or(|oldest| header.position < oldest) {
-            self.header = Some(Frame { data: own(&header.data), ..header });
+            self.header = Some(Frame { data: Bytes::copy_from_slice(&header.data), ..header });
         }
     }
 
@@ -237,7 +234,6 @@ impl MountLog {
     }
 
     fn push(&mut self, frame: Frame) {
-        let frame = Frame { data: own(&frame.data), ..frame };
         if frame.kind == FrameKind::Title {
             self.title = Some(Title::decode(&frame.data));
         }
@@ -246,7 +242,7 @@ impl MountLog {
             epoch.add(&frame);
         }
         self.bytes += cost_bytes(&frame);
-        self.frames.push_back(frame);
+        self.frames.push(&frame);
         // The newest frame stays, however large it is.
         while self.frames.len() > 1
             && (self.bytes > self.limits.bytes_max || self.timed_us() > self.limits.duration_us_max)
@@ -256,7 +252,7 @@ impl MountLog {
     }
 
     fn forget_oldest(&mut self) {
-        let Some(gone) = self.frames.pop_front() else { return };
+        let Some(gone) = self.frames.pop_oldest() else { return };
         self.bytes -= cost_bytes(&gone);
         while self.marks.front().is_some_and(|mark| mark.frame <= gone.position) {
             self.marks.pop_front();
@@ -266,7 +262,8 @@ impl MountLog {
         }
         let (gone_at, oldest) = (gone.position.epoch, self.oldest().map_or(0, |oldest| oldest.epoch));
         if gone.kind == FrameKind::Header {
-            self.header = Some(gone);
+            // A copy, which does not keep the rest of its block in memory.
+            self.header = Some(Frame { data: Bytes::copy_from_slice(&gone.data), ..gone });
         }
         if self.container(gone_at) != self.container(oldest) {
             // Of another codec than what is there now.

@@ -78,7 +78,8 @@ impl PieceReader {
             if frame.kind == FrameKind::Title {
                 self.title = Some(Title::decode(&frame.data));
             }
-            let packets = log.container(frame.position.epoch).and_then(|container| self.demuxer.push(container, frame));
+            let packets =
+                log.container(frame.position.epoch).and_then(|container| self.demuxer.push(container, &frame));
             match (packets, &mut sound) {
                 (Some((track, _)), Some((before, ..))) if track != *before => break,
                 (Some((_, packets)), Some((_, all, upto))) => {

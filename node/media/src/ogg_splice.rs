@@ -54,7 +54,7 @@ impl OggSplice {
         let mut splice = Self { before: joint, titles: true, ..Self::of_one_chain() };
         let header = log.newest().and_then(|newest| log.header_for(newest));
         let headers = log.frames().filter(|frame| frame.kind == FrameKind::Header);
-        for stream in headers.chain(header.iter()).flat_map(|frame| streams(&frame.data)) {
+        for stream in headers.chain(header.clone()).flat_map(|frame| streams(&frame.data)) {
             splice.remember(stream.serial);
         }
         splice.has_ended =
@@ -63,8 +63,8 @@ impl OggSplice {
             let streams = streams(&header.data);
             splice.title = streams.iter().find_map(Stream::title).unwrap_or_default();
             splice.lanes = streams.into_iter().map(Lane::in_log).collect();
-            let after = |frame: &&Frame| frame.position > header.position;
-            let sound = |frame: &&Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
+            let after = |frame: &Frame| frame.position > header.position;
+            let sound = |frame: &Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
             for frame in log.frames().filter(after).filter(sound) {
                 splice.each_lane(&pages(&frame.data), Lane::observe);
             }

@@ -108,7 +108,7 @@ mod tests {
         let songs = [opus(7, "First", 3), opus(8, "Second", 4), opus(7, "Third", 2)];
         let mut one = OneChain::default();
         (1..=3).for_each(|count| one.follow(&log(&songs[..count])));
-        let frames: Vec<_> = one.log().frames().cloned().collect();
+        let frames: Vec<_> = one.log().frames().collect();
         assert_eq!(frames.iter().filter(|frame| frame.kind == FrameKind::Header).count(), 1);
         let pages: Vec<_> = frames.iter().skip(1).flat_map(|frame| pages(&frame.data)).collect();
         let marks: Vec<_> =
@@ -122,8 +122,8 @@ mod tests {
         let whole = log(&[opus(7, "First", 9)]);
         let mut later = MountLog::new(LogLimits::default());
         later.begin_epoch(whole.epoch_start(1).unwrap().clone()).unwrap();
-        later.set_header(whole.frames().next().unwrap().clone());
-        whole.frames().skip(4).for_each(|frame| later.append(frame.clone()).unwrap());
+        later.set_header(whole.frames().next().unwrap());
+        whole.frames().skip(4).for_each(|frame| later.append(frame).unwrap());
         let mut one = OneChain::default();
         one.follow(&later);
         assert_eq!(one.log().frames().count(), later.frames().count());

@@ -47,7 +47,8 @@ impl Silence {
         let newest = log.newest()?;
         let rate = BitRate::for_stream(log.bitrate_bits_per_s());
         let header = || Some(log.header_for(newest)?.data);
-        let mut recent = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).map(|frame| &frame.data);
+        let joins: Vec<_> = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).collect();
+        let mut recent = joins.iter().map(|frame| &frame.data);
         let (header, frames) = match Container::of_mime(&log.epoch_start(newest.epoch)?.content_type) {
             Container::Mp3 => (None, Frames::Same(packet::mpeg(recent.next()?)?)),
             Container::Adts => (None, Frames::Same(aac::adts(recent, rate)?)),

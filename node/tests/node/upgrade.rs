@@ -37,7 +37,7 @@ fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
     let cuts = Detector::new("audio/ogg").push(stream).expect("it is Ogg").cuts;
     cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).expect("it is the next"));
     one.follow(&log);
-    [&log, one.log()].map(|log| log.frames().flat_map(|frame| frame.data.clone()).collect())
+    [&log, one.log()].map(|log| log.frames().flat_map(|frame| frame.data).collect())
 }
 
 async fn send(front: SocketAddr, request: &str) -> std::io::Result<TcpStream> {

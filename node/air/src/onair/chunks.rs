@@ -137,14 +137,16 @@ impl Chunks {
         else {
             return;
         };
-        let mut skipped = log.frames().filter(|frame| upto < frame.position && frame.position <= point.first);
+        let mut skipped = log.frames_from(upto).filter(|frame| upto < frame.position && frame.position <= point.first);
         let is_same_stream = |frame: &Frame| {
             let types = log.epoch_start(frame.position.epoch).zip(self.content_type.as_deref());
             frame.kind != FrameKind::Header
                 && log.change(frame).is_none()
                 && types.is_some_and(|(start, sent)| Container::same_stream(&start.content_type, sent))
         };
-        if self.chain.header == point.header.map(|header| header.position) && skipped.all(is_same_stream) {
+        if self.chain.header == point.header.map(|header| header.position)
+            && skipped.all(|frame| is_same_stream(&frame))
+        {
             (self.upto, self.title) = (Some(point.first.before()), log.title().or(self.title.take()));
         }
     }
@@ -243,11 +245,9 @@ fn alike(log: &MountLog, frames: &[Frame]) -> usize {
 /// later, and is let be where no join point is nearer.
 fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position) -> Option<(JoinPoint, Vec<Frame>)> {
     loop {
-        let first = point.first;
-        let frames = log.frames().skip_while(|frame| frame.position < first);
-        let frames = frames.take_while(|frame| frame.position <= upto);
+        let frames = log.frames_from(point.first).take_while(|frame| frame.position <= upto);
         if burst_us == 0 || frames.clone().map(|frame| frame.data.len()).sum::<usize>() <= BURST_BYTES_MAX {
-            return Some((point, frames.cloned().collect()));
+            return Some((point, frames.collect()));
         }
         burst_us -= burst_us.div_ceil(4);
         let nearer = log.join_point(burst_us).filter(|nearer| nearer.first <= upto);

@@ -136,7 +136,7 @@ fn frames_that_the_next_origin_never_had_are_in_no_segment() {
 fn after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back() {
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
-    let frame = log.frames().next().cloned().unwrap();
+    let frame = log.frames().next().unwrap();
     let first =
         |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame))[0].number;
     assert_eq!([first(10 * START_S), first(0)], [1_000, 103]);

@@ -7,7 +7,7 @@ impl MountLog {
     /// Whether the log has a frame at this position.
     #[must_use]
     pub fn contains(&self, position: Position) -> bool {
-        self.frames.binary_search_by_key(&position, |frame| frame.position).is_ok()
+        self.frames.range(position..).next().is_some_and(|frame| frame.position == position)
     }
 
     /// The play time of the frames after a position, in microseconds.

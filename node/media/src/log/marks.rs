@@ -50,8 +50,10 @@ impl MountLog {
         from: &SegmentMark,
         to: Option<&SegmentMark>,
     ) -> Option<(Arc<Track>, Vec<Packet>)> {
-        let start = self.frames.binary_search_by_key(&from.frame, |frame| frame.position).ok()?;
-        let frames = self.frames.range(start..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
+        if !self.contains(from.frame) {
+            return None;
+        }
+        let frames = self.frames.range(from.frame..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
         let (mut demuxer, mut before) = (Demuxer::at(self, from.frame), None);
         let (mut track, mut all) = (None, Vec::new());
         for frame in frames.filter(|frame| !self.is_disowned(frame)) {
@@ -62,7 +64,7 @@ impl MountLog {
             {
                 return None;
             }
-            let Some((its, mut packets)) = demuxer.push(self.container(position.epoch)?, frame) else { continue };
+            let Some((its, mut packets)) = demuxer.push(self.container(position.epoch)?, &frame) else { continue };
             if let Some(to) = to.filter(|to| to.frame == position) {
                 packets.truncate(to.packet as usize);
             }

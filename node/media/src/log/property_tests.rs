@@ -88,7 +88,7 @@ proptest! {
         let limits = LogLimits::default();
         let origin = origin(&epochs, limits);
         let mut follower = MountLog::new(limits);
-        let suffix: Vec<_> = origin.frames().skip(skip).cloned().collect();
+        let suffix: Vec<_> = origin.frames().skip(skip).collect();
         if let Some(first) = suffix.first() {
             origin.header_for(first.position).into_iter().for_each(|header| follower.set_header(header));
         }
@@ -97,7 +97,7 @@ proptest! {
             prop_assert_eq!(follower.append(frame.clone()), Ok(()));
             prop_assert_eq!(follower.header_for(frame.position), origin.header_for(frame.position));
         }
-        prop_assert!(follower.frames().eq(&suffix));
+        prop_assert!(follower.frames().eq(suffix));
         for frame in &suffix {
             prop_assert_eq!(follower.after(Some(frame.position), 500), origin.after(Some(frame.position), 500));
         }
@@ -106,7 +106,7 @@ proptest! {
     #[test]
     fn sums_are_those_of_the_frames(epochs in epochs(), limits in limits()) {
         let log = origin(&epochs, limits);
-        prop_assert_eq!(log.bytes, log.frames().map(cost_bytes).sum::<usize>());
+        prop_assert_eq!(log.bytes, log.frames().map(|frame| cost_bytes(&frame)).sum::<usize>());
         let frames_us = log.frames().map(|frame| u64::from(frame.duration_us)).sum::<u64>();
         prop_assert!(log.timed_us() >= frames_us);
         let within = log.bytes <= limits.bytes_max && log.timed_us() <= limits.duration_us_max;

@@ -1,5 +1,7 @@
 //! What is asked of the log.
 
+use std::ops::Bound;
+
 use autoradio_text::Title;
 
 use super::{EpochStart, JoinPoint, MountLog, epoch::Epoch};
@@ -27,7 +29,7 @@ impl MountLog {
     /// The oldest frame's place.
     #[must_use]
     pub fn oldest(&self) -> Option<Position> {
-        self.frames.front().map(|frame| frame.position)
+        self.frames.oldest()
     }
 
     /// How an epoch began, if it is still known.
@@ -53,13 +55,13 @@ impl MountLog {
     }
 
     /// The frames that are there, in order.
-    pub fn frames(&self) -> impl DoubleEndedIterator<Item = &Frame> + Clone {
+    pub fn frames(&self) -> impl DoubleEndedIterator<Item = Frame> + Clone {
         self.frames.iter()
     }
 
     /// The frames from a place on.
-    pub(crate) fn frames_from(&self, first: Position) -> impl Iterator<Item = &Frame> {
-        self.frames.range(self.frames.partition_point(|frame| frame.position < first)..)
+    pub fn frames_from(&self, first: Position) -> impl Iterator<Item = Frame> + Clone {
+        self.frames.range(first..)
     }
 
     /// The frames after a position (from the oldest one for `None`), whole, up to `bytes_max` of them but at least one.
@@ -68,23 +70,23 @@ impl MountLog {
     /// [`LogError::Fallen`] where frames after `after` have left the log.
     pub fn after(&self, after: Option<Position>, bytes_max: usize) -> Result<Vec<Frame>, LogError> {
         let start = match after {
-            None => 0,
+            None => Bound::Unbounded,
             Some(after) => {
                 let oldest = self.oldest();
                 if oldest.is_some_and(|oldest| !self.follows_directly(after, oldest) && after < oldest) {
                     return Err(LogError::Fallen { after, oldest });
                 }
-                self.frames.partition_point(|frame| frame.position <= after)
+                Bound::Excluded(after)
             }
         };
         let mut frames = Vec::new();
         let mut bytes = 0;
-        for frame in self.frames.range(start..) {
+        for frame in self.frames.range((start, Bound::Unbounded)) {
             bytes += frame.data.len();
             if bytes > bytes_max && !frames.is_empty() {
                 break;
             }
-            frames.push(frame.clone());
+            frames.push(frame);
         }
         Ok(frames)
     }
@@ -102,15 +104,14 @@ impl MountLog {
     /// The headers that a listener needs who starts at this frame; `None` where the codec has none.
     #[must_use]
     pub fn header_for(&self, position: Position) -> Option<Frame> {
-        let end = self.frames.partition_point(|frame| frame.position <= position);
         let (mut epoch, wanted) = (position.epoch, self.container(position.epoch));
-        for frame in self.frames.range(..end).rev() {
+        for frame in self.frames.range(..=position).rev() {
             // A container that is another one begins without headers of the one before.
             if frame.position.epoch != epoch && self.container(frame.position.epoch) != wanted {
                 return None;
             }
             if frame.kind == FrameKind::Header {
-                return Some(frame.clone());
+                return Some(frame);
             }
             epoch = frame.position.epoch;
         }
@@ -122,15 +123,13 @@ impl MountLog {
     pub fn change(&self, frame: &Frame) -> Option<Change> {
         let container = self.container(frame.position.epoch)?;
         if frame.kind == FrameKind::Join && matches!(container, Container::Mp3 | Container::Adts) {
-            let at = self.frames.partition_point(|other| other.position < frame.position);
-            let before = self.frames.range(..at).rfind(|before| before.kind != FrameKind::Title)?;
+            let before = self.frames.range(..frame.position).rfind(|before| before.kind != FrameKind::Title)?;
             return Change::between_frames(container, &before.data, &frame.data);
         }
         if frame.kind != FrameKind::Header {
             return None;
         }
-        let at = self.frames.partition_point(|other| other.position < frame.position);
-        let before = match at.checked_sub(1).and_then(|before| self.frames.get(before)) {
+        let before = match self.frames.range(..frame.position).next_back() {
             Some(before) if self.container(before.position.epoch) == Some(container) => {
                 self.header_for(before.position)
             }
@@ -152,14 +151,14 @@ impl MountLog {
             if content_type(frame.position.epoch) != wanted || frame.position.epoch < self.joins_from {
                 break;
             }
-            behind_us += self.plays_us(frame);
+            behind_us += self.plays_us(&frame);
             if frame.kind == FrameKind::Join {
                 best = Some(frame.position);
                 if behind_us >= burst_us {
                     break;
                 }
             }
-            if self.change(frame).is_some() {
+            if self.change(&frame).is_some() {
                 break;
             }
         }
@@ -178,10 +177,10 @@ impl MountLog {
                 break;
             }
             if frame.position > upto {
-                after_us += self.plays_us(frame);
+                after_us += self.plays_us(&frame);
             } else {
-                us += self.plays_us(frame);
-                bytes += burst_bytes(frame);
+                us += self.plays_us(&frame);
+                bytes += burst_bytes(&frame);
             }
         }
         after_us + us

@@ -87,7 +87,7 @@ proptest! {
             let kept = bytes.len().saturating_sub(lost);
             epoch(&mut log, n as u64 + 1, &bytes[..kept], ends);
         }
-        let frames: Vec<_> = log.frames().cloned().collect();
+        let frames: Vec<_> = log.frames().collect();
         for pair in times(&frames).windows(2) {
             prop_assert!(pair[0] < pair[1] && pair[1] - pair[0] <= 100, "{:?}", pair);
         }

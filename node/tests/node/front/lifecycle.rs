@@ -39,7 +39,7 @@ async fn who_is_back_gets_his_mount_though_his_dead_connection_still_has_it() {
         sender.write_all(said.as_bytes()).await.unwrap();
         eventually("it is on air", async || {
             let live = cluster.context(index).air.on_air.all().into_iter().next()?;
-            let newest = live.with_log(|log| log.frames().next_back().map(|frame| frame.data.clone()));
+            let newest = live.with_log(|log| log.frames().next_back().map(|frame| frame.data));
             (newest? == said).then_some(())
         })
         .await;

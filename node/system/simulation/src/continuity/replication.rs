@@ -164,7 +164,7 @@ impl Node {
     }
 
     fn frames_after(&self, after: Option<Position>) -> Vec<Frame> {
-        self.log.after(after, usize::MAX).unwrap_or_else(|_| self.log.frames().cloned().collect())
+        self.log.after(after, usize::MAX).unwrap_or_else(|_| self.log.frames().collect())
     }
 
     fn batch(&self, frames: Vec<Frame>, now: u64) -> Batch {
