@@ -42,6 +42,10 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
             Ok(()) = catalogs.changed() => {
                 let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
                 if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
+                    let catalog = ctx.raft.catalog();
+                    ctx.on_air.all().iter().filter(|live| !live.is_in(&catalog)).for_each(|live| {
+                        due.remove(live.name());
+                    });
                     turn(ctx, &mut due);
                 }
             }
@@ -59,6 +63,10 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
     let mut is_news = false;
     for live in ctx.on_air.all() {
         let name = live.name();
+        // Most turns end here, before the lookups in the catalog.
+        if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
+            continue;
+        }
         let known = live.is_in(&catalog);
         let hold = || {
             catalog.mounts.get(name).map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings))

@@ -5,6 +5,7 @@
 //! fetched from another station), `child` (programs that the node runs), `transcode` (mounts that liquidsoap makes of others), `icecast`
 //! (the local Icecast) and `tap` (a mount log as it is fed it).
 
+mod audio_connections;
 mod bandwidth;
 mod child;
 mod chunk_clock;

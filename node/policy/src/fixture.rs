@@ -19,6 +19,7 @@ pub fn view() -> ClusterView {
         if id < 3 {
             let log = MountLoad {
                 has_waiting_source: false,
+                is_leftover: false,
                 epoch: 7,
                 seq: 100 - id,
                 live: true,

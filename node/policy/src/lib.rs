@@ -1,6 +1,7 @@
 //! Pure decisions: balance, DNS answers, request heads, generated configuration, membership.
 
 pub mod alias;
+pub mod audio_budget;
 pub mod balance;
 pub mod bandwidth;
 pub mod charset;
@@ -42,6 +43,7 @@ pub mod panel;
 pub mod playing;
 pub mod proxy_protocol;
 pub mod reach;
+pub mod readiness;
 pub mod redirect;
 pub mod redirected_listeners;
 pub mod relay;
@@ -57,6 +59,8 @@ pub mod takeover;
 mod target;
 mod task_assignment;
 pub mod transcode;
+pub mod tree;
+pub mod upstream;
 mod view;
 pub use target::MAX_QUERY_PARAMETERS;
 pub use view::{ClusterView, Heard, Load, MountLoad};

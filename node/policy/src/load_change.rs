@@ -54,6 +54,8 @@ struct MountChange {
     title: Option<Title>,
     #[serde(skip_serializing_if = "Option::is_none")]
     has_waiting_source: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_leftover: Option<bool>,
 }
 
 fn new<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
@@ -78,6 +80,7 @@ impl MountChange {
             content_type: new(&before.content_type, &after.content_type),
             title: new(&before.title, &after.title),
             has_waiting_source: new(&before.has_waiting_source, &after.has_waiting_source),
+            is_leftover: new(&before.is_leftover, &after.is_leftover),
         }
     }
 
@@ -91,6 +94,7 @@ impl MountChange {
         take(&mut to.content_type, self.content_type);
         take(&mut to.title, self.title);
         take(&mut to.has_waiting_source, self.has_waiting_source);
+        take(&mut to.is_leftover, self.is_leftover);
     }
 }
 
@@ -182,6 +186,7 @@ mod tests {
                 content_type,
                 title,
                 has_waiting_source: seq == 0,
+                is_leftover: seq == 1,
             }
         })
     }

@@ -179,4 +179,7 @@ pub struct MountLoad {
     pub title: Title,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
+    /// Whether the node no longer needs the log, and is about to stop copying it. It is then no parent in the mount's tree.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_leftover: bool,
 }

@@ -33,13 +33,15 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         icecast: air.icecast.get().to_string(),
         https,
         dns: metrics.dns.state.get().into_owned(),
-        ready: metrics.life.ready() && !ctx.stop.is_cancelled(),
+        ready: metrics.life.ready()
+            && !ctx.stop.is_cancelled()
+            && !ctx.air.on_air.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
         disk_full: ctx.raft.space().full,
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         unreached: ctx.peers.doors().unreached(),
         links: ctx.peers.links(),
-        replication_lag_ms: BTreeMap::new(),
+        replication_lag_ms: ctx.air.on_air.replication().lag_ms(),
         mount_problems: air.problems.all(),
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,

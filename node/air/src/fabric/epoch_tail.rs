@@ -43,7 +43,7 @@ type Longest = Option<(Position, NodeId)>;
 impl Elsewhere for Fabric {
     async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer {
         let limit = timeouts::holder(self.ctx().peers.round_trip(node));
-        match head(self.ctx(), (node, BOTH_LANES), &request(live), limit).await {
+        match head(self.ctx(), node, &request(live), limit).await {
             Ok(reply) => HolderAnswer::Answered {
                 has_source: reply.has_source,
                 source_idle_ms: reply.source_idle_ms,
@@ -99,15 +99,10 @@ enum NoHead {
     Unreachable,
 }
 
-/// The first response on any of the lanes.
-async fn head(
-    ctx: &Context,
-    (node, lanes): (NodeId, &[Lane]),
-    request: &HeadRequest,
-    limit: Duration,
-) -> Result<HeadReply, NoHead> {
+/// The first response on either lane.
+async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, NoHead> {
     let mut requests = Vec::new();
-    for lane in lanes {
+    for lane in BOTH_LANES {
         let mut client = ctx.peers.client_on(node, *lane).map_err(|_| NoHead::Ended)?;
         requests.push(Box::pin(async move {
             match client.head(request.clone()).await {
@@ -147,7 +142,7 @@ async fn find_longest(
     let ask = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
         if Some(node) == former || !is_alive(view, node) {
-            if let Ok(reply) = head(ctx, (node, BOTH_LANES), request, timeouts::suspect(round_trip)).await {
+            if let Ok(reply) = head(ctx, node, request, timeouts::suspect(round_trip)).await {
                 note(node, reply);
                 if Some(node) == former {
                     former_has_stopped.cancel();
@@ -166,7 +161,7 @@ async fn find_longest(
         let again = began + timeouts::suspect(ctx.peers.round_trip(former)).saturating_sub(round_trip);
         let ask_again = async {
             sleep_until(again).await;
-            head(ctx, (node, BOTH_LANES), request, timeouts::suspect(round_trip)).await
+            head(ctx, node, request, timeouts::suspect(round_trip)).await
         };
         if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(ask_again).await {
             note(node, reply);
@@ -182,7 +177,7 @@ async fn find_longest(
 async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Option<HeadReply> {
     let (until, mut backoff) = (Instant::now() + limit, Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
     loop {
-        match head(ctx, (node, BOTH_LANES), request, until.saturating_duration_since(Instant::now())).await {
+        match head(ctx, node, request, until.saturating_duration_since(Instant::now())).await {
             Ok(reply) => return Some(reply),
             Err(NoHead::Unreachable) if Instant::now() < until => sleep(backoff.step()).await,
             Err(_) => return None,
@@ -226,18 +221,4 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
         take(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;
     }
     Ok(())
-}
-
-/// The node whose log goes furthest beyond this one's.
-pub(super) async fn furthest(ctx: &Context, live: &LiveMount) -> Option<(NodeId, Position)> {
-    let (request, mut requests) = (&request(live), Vec::new());
-    for node in others(ctx) {
-        requests.push(async move {
-            let reply =
-                head(ctx, (node, &[Lane::Data]), request, timeouts::suspect(ctx.peers.round_trip(node))).await.ok()?;
-            Some((position_from_wire(reply.newest?), node))
-        });
-    }
-    let (end, node) = join_all(requests).await.into_iter().flatten().max()?;
-    (Some(end) > live.newest()).then_some((node, end))
 }

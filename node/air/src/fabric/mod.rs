@@ -1,10 +1,19 @@
-//! Mount logs copied from node to node, resumed by position.
+//! Replication: mount logs are copied from node to node, and resumed by position.
+//!
+//! `reconciler` decides which logs this node copies, `follower` from which node, and `replicate` appends what arrives. `serve` and
+//! `publish` are the other end.
 
+mod compact;
 mod epoch_tail;
+mod follower;
 mod fork;
+mod history;
+mod publish;
+mod reconciler;
 mod replicate;
 mod serve;
+mod spare_connections;
 mod wire;
 
-pub(crate) use replicate::start;
+pub(crate) use reconciler::start;
 pub use serve::Fabric;

@@ -1,250 +1,88 @@
-//! Copies the logs that this node must have: one task for each, each from the best node that has it.
+//! The receiving end of a subscription.
 //!
-//! A log is a sequence by position, so that copying is reading on from the last position one has, at whichever node.
-//! An older epoch's end is never skipped: a new epoch's frames stand behind it in the upstream's log, and the new
-//! origin fetched that end before it began. Frames of an older epoch are refused only once the newer one has begun in
-//! this log, which is when its first frame comes.
+//! A log is a sequence by position, so copying means reading on from the last position, at whichever node. An older epoch's end is
+//! never skipped: a new epoch's frames stand behind it in the upstream's log, and the new origin fetched that end before it began.
+//! Frames of an older epoch are rejected only once the first frame of a newer one has arrived.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use autoradio_cluster::peer::Lane;
-use autoradio_machine::{Claim, MountName, NodeId, hex_id};
-use autoradio_media::{EpochStart, LogError, Position};
-use autoradio_policy::{
-    fitness::is_alive,
-    followers::{Followed, upstreams},
-    lag::{self, Lag},
-};
-use autoradio_process::backoff::Backoff;
+use autoradio_cluster::peer::{Client, Lane};
+use autoradio_machine::NodeId;
+use autoradio_media::{EpochStart, LogError};
+use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
-use tokio::{task::JoinHandle, time::MissedTickBehavior};
-use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Status, Streaming};
 
 use super::{
-    epoch_tail::furthest,
+    compact::Compact,
     fork::{fill_shortfall, has_forked, has_other_headers},
     wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
 };
 use crate::{context::Context, onair::LiveMount};
 
-/// After so long without a frame the other nodes are asked whether one has more; only then this upstream is left. Ogg pages
-/// of slow streams come less often.
-const SILENCE_MAX: Duration = Duration::from_millis(1_500);
-/// Frames of a working source arrive at least this often, besides the time that each plays.
-const ARRIVING_WITHIN: Duration = Duration::from_millis(400);
-/// Opening a stream to a node that lives takes a round trip.
-const OPEN_LIMIT: Duration = Duration::from_secs(1);
-/// How often it is looked at whether a copy keeps step with the others'.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
-/// A log is copied for so long after it was last wanted.
-const LINGER: Duration = Duration::from_secs(10);
+/// For opening a subscription on a LAN. It may need a new connection, and TCP repeats a lost SYN after a second.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Starts the reconciler of this node's copies.
-pub(crate) fn start(context: &Context) {
-    context.lasting.keep("the reconciler of copies", context.clone(), |context, stop| Box::pin(copy(context, stop)));
-}
-
-async fn copy(ctx: &Context, stop: CancellationToken) {
-    let (mut followers, mut followed) = (BTreeMap::new(), Followed::default());
-    let mut views = ctx.view.watch();
-    let mut logs = ctx.on_air.watch_logs();
-    loop {
-        reconcile(ctx, &mut followed, &mut followers);
-        tokio::select! {
-            changed = views.changed() => if changed.is_err() { return },
-            _ = logs.changed() => {}
-            () = stop.cancelled() => return,
-        }
-    }
-}
-
-/// A copy that is kept up; it ends when this is dropped.
-struct Follower {
-    live: Arc<LiveMount>,
-    _stop: DropGuard,
-    task: JoinHandle<()>,
-    wanted: Instant,
-}
-
-fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<MountName, Follower>) {
-    let view = ctx.view.now();
-    followed.update(&view);
-    let mut needed = ctx.on_air.with_listeners();
-    // A waiting source takes over by the playout clock, which comes with the frames.
-    needed.extend(ctx.on_air.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
-    let desired = followed.desired_logs(&view, &needed);
-    let sources: BTreeSet<_> =
-        ctx.on_air.all().iter().filter(|l| l.source().is_some()).map(|l| l.name().clone()).collect();
-    followers.retain(|name, follower| {
-        if desired.contains(name) {
-            follower.wanted = Instant::now();
-        }
-        // Of a mount that was deleted and made anew there is another log.
-        let same = ctx.on_air.get(name).is_some_and(|live| Arc::ptr_eq(&live, &follower.live));
-        same && !sources.contains(name) && follower.wanted.elapsed() < LINGER && !follower.task.is_finished()
-    });
-    for name in desired.difference(&sources) {
-        if !followers.contains_key(name) {
-            let (stop, live) = (ctx.stop.child_token(), ctx.on_air.open(name, &ctx.raft.catalog()));
-            let (token, run, log) = (stop.clone(), ctx.clone(), live.clone());
-            let task = ctx.tasks.spawn(async move {
-                tokio::select! {
-                    () = follow(&run, &log) => {}
-                    () = token.cancelled() => {}
-                }
-            });
-            let follower = Follower { live, _stop: stop.drop_guard(), task, wanted: Instant::now() };
-            followers.insert(name.clone(), follower);
-        }
-    }
-    // Of a mount that another node sends and nobody copies, only a piece is left here.
-    let is_elsewhere = |name: &MountName| view.catalog.origins.get(name).is_some_and(|c| c.origin.node != view.me);
-    let is_kept_up =
-        |name: &&MountName| followers.contains_key(*name) || sources.contains(*name) || !is_elsewhere(name);
-    ctx.on_air.set_kept_up(ctx.on_air.all().iter().map(|live| live.name()).filter(is_kept_up).cloned().collect());
-}
-
-/// Follows a mount until it is dropped.
-async fn follow(ctx: &Context, live: &Arc<LiveMount>) {
-    let mut backoff = Backoff::new(BACKOFF.0, BACKOFF.1);
-    let mut failed: BTreeSet<NodeId> = BTreeSet::new();
-    let (mut better, mut lag) = (None, Lag::default());
-    loop {
-        let view = ctx.view.now();
-        let candidates = upstreams(&view, live.name(), view.me);
-        let Some(node) = better.take().or_else(|| candidates.into_iter().find(|node| !failed.contains(node))) else {
-            failed.clear();
-            tokio::time::sleep(backoff.step()).await;
-            continue;
-        };
-        let before = live.newest();
-        match copy_from(ctx, live, node, &mut lag).await {
-            Ok(further) => {
-                failed.clear();
-                better = further;
-            }
-            Err(status) => {
-                tracing::debug!(mount = %live.name(), node = %format!("{node:x}"), %status, "upstream left");
-                failed.insert(node);
-            }
-        }
-        if live.newest() != before {
-            backoff.reset();
-        }
+/// A request for everything after this node's newest frame.
+pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
+    SubscribeRequest {
+        mount: live.name().to_string(),
+        after: live.newest().map(position_to_wire),
+        lead_us: live.listeners_lead_us(),
+        created: live.created(),
+        is_compact: true,
+        ..SubscribeRequest::default()
     }
 }
 
 /// An open subscription.
 pub(super) struct Feed {
     stream: Streaming<FrameBatch>,
+    compact: Compact,
 }
 
 impl Feed {
-    /// Subscribes at `node` to what follows this node's newest frame.
+    /// Subscribes at `node` to what follows this node's newest frame, on a connection that is open already if there is one.
+    /// Unless it `is_tail`, it may start at the live edge.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
-        let mut client =
-            ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
-        let after = live.newest().map(position_to_wire);
-        let request = SubscribeRequest {
-            mount: live.name().to_string(),
-            after,
-            lead_us: live.listeners_lead_us(),
-            created: live.created(),
-            is_tail,
-        };
-        let opened = tokio::time::timeout(OPEN_LIMIT, client.subscribe(request)).await;
-        let stream = opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
-        Ok(Self { stream })
+        let client =
+            ctx.on_air.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
+        let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+        Self::subscribe(ctx, client, node, SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) }).await
+    }
+
+    pub(super) async fn subscribe(
+        ctx: &Context,
+        mut client: Client,
+        node: NodeId,
+        request: SubscribeRequest,
+    ) -> Result<Self, Status> {
+        let limit = link::timeout(OPEN_TIMEOUT, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
+        let opened = tokio::time::timeout(limit, Box::pin(client.subscribe(request))).await;
+        let stream = opened.map_err(|_| Status::deadline_exceeded("no response"))??.into_inner();
+        Ok(Self { stream, compact: Compact::default() })
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<FrameBatch>, Status> {
-        self.stream.message().await
+        self.stream.message().await?.map(|batch| self.compact.unpack(batch)).transpose()
     }
 }
 
-/// Copies from one node; `Ok` when another node is the origin now, or that one has more; `Err` when this one is no use.
-async fn copy_from(
+/// Copies from one node. Returns why that has ended.
+pub(super) async fn copy(
     ctx: &Context,
     live: &Arc<LiveMount>,
-    node: NodeId,
-    lag: &mut Lag,
-) -> Result<Option<NodeId>, Status> {
-    let mut feed = Feed::open(ctx, live, node, false).await?;
-    let mut views = ctx.view.watch();
-    let claim = |ctx: &Context| ctx.view.now().catalog.origins.get(live.name()).cloned();
-    let mut followed = claim(ctx);
-    // After a partition a claim may arrive before its holder's report, and another upstream is chosen until then.
-    let is_reachable = |ctx: &Context, claim: &Claim| is_alive(&ctx.view.now(), claim.origin.node);
-    let was_reachable = followed.as_ref().is_some_and(|claim| is_reachable(ctx, claim));
-    // Not begun anew by whatever else happens, or it would never end among many nodes.
-    let mut ahead = Box::pin(ahead(ctx, live));
-    let (mut looks, mut reported) = (tokio::time::interval(LOOK_EVERY), None);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            biased;
-            // First, since one that is slow may have something to send all the time.
-            _ = looks.tick() => {
-                // Frames may come all the time and be late all the same: what others had a look ago has to be here by now.
-                live.catch_up(std::mem::replace(&mut reported, live.reported_end(&ctx.view.now())));
-                let mine = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
-                if let Some(further) = lag.look(mine, lag::furthest(&ctx.view.now(), live.name(), Some(node))) {
-                    tracing::info!(
-                        mount = %live.name(),
-                        from = %hex_id(node),
-                        to = %hex_id(further),
-                        "copied from another node: what came was slower than the stream plays"
-                    );
-                    return Ok(Some(further));
-                }
-            }
-            batch = feed.next() => {
-                let batch = batch?.ok_or_else(|| Status::unavailable("the stream ended"))?;
-                take(ctx, live, batch)?;
-                ahead.set(self::ahead(ctx, live));
-            }
-            changed = views.changed() => {
-                changed.map_err(|_| Status::cancelled("the node stops"))?;
-                let is_new = |claim: &Claim| Some(claim.epoch) != followed.as_ref().map(|it| it.epoch);
-                let Some(claim) = claim(ctx).filter(|it| is_new(it) || (!was_reachable && is_reachable(ctx, it))) else {
-                    continue;
-                };
-                if claim.origin.node == node {
-                    followed = Some(claim);
-                } else if !followed.as_ref().is_some_and(|followed| will_be_contested(live, followed, &claim)) {
-                    // A new origin: go to it directly, rather than to whoever copies from it.
-                    return Ok(None);
-                }
-            }
-            further = &mut ahead => match further {
-                // Nobody has more: it is the source that is silent.
-                None => ahead.set(self::ahead(ctx, live)),
-                Some((further, _)) if further == node => return Err(Status::deadline_exceeded("silent")),
-                Some((further, _)) => return Ok(Some(further)),
-            }
+    (client, node): (Client, NodeId),
+    request: SubscribeRequest,
+) -> Status {
+    let copied = async {
+        let mut feed = Feed::subscribe(ctx, client, node, request).await?;
+        while let Some(batch) = feed.next().await? {
+            take(ctx, live, batch)?;
         }
-    }
-}
-
-/// Whether a new claim has a lower priority than the source whose frames still arrive. It comes from the other side of a partition,
-/// and that source is about to take the mount back.
-fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
-    let frame = live.player_buffer(None).frame;
-    new.origin.priority < followed.origin.priority
-        && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
-        && live.silent_for().is_some_and(|silent| silent < ARRIVING_WITHIN + frame)
-}
-
-/// The node that has more, asked for after a silence.
-async fn ahead(ctx: &Context, live: &Arc<LiveMount>) -> Option<(NodeId, Position)> {
-    tokio::time::sleep(SILENCE_MAX).await;
-    furthest(ctx, live).await
+        Ok(Status::unavailable("the stream ended"))
+    };
+    copied.await.unwrap_or_else(|status| status)
 }
 
 /// Takes a batch into the log.
@@ -258,6 +96,9 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         content_type: batch.content_type,
         continues: batch.continues.map(position_from_wire),
     };
+    if batch.has_skipped {
+        live.restart_at(first.position);
+    }
     let header = batch.header.and_then(from_wire);
     if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
         tracing::warn!(mount = %live.name(), "the stream continues with other headers than this node has sent; its listeners must reconnect");

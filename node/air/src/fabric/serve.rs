@@ -4,31 +4,24 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::server::{BatchStream, FabricService};
 use autoradio_machine::MountName;
-use autoradio_media::{Frame, LogError, MountLog, Position};
 use autoradio_policy::takeover::URGENT_IDLE_MS;
 use autoradio_proto::peer::{
-    FrameBatch, HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest,
-    SubscribeRequest, listeners_request::Action,
+    HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
+    listeners_request::Action,
 };
 use autoradio_text::Title;
-use tokio::sync::mpsc;
-use tokio_stream::{StreamExt, wrappers::ReceiverStream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tonic::Status;
 
-use super::fork;
-use super::wire::{
-    mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, sound_bytes, title_to_wire, to_wire,
+use super::{
+    publish::Publisher,
+    wire::{position_to_wire, sound_bytes},
 };
 use crate::{
     context::Context,
     hls,
-    onair::{LiveMount, SourceState},
+    onair::{LiveMount, SourceState, Subscriber},
 };
-
-/// Frames sent at once; a subscriber that resumes far back gets several of these.
-const BATCH_BYTES: usize = 64 * 1024;
-/// Batches on their way to one subscriber; beyond, it is slower than its stream and must wait.
-const BATCHES_MAX: usize = 8;
 
 /// Answers for this node's logs.
 #[derive(Clone)]
@@ -61,29 +54,19 @@ impl FabricService for Fabric {
             .live(&request.mount)?
             .filter(is_same_mount)
             .ok_or_else(|| Status::not_found("no log of that mount here"))?;
-        let (sender, receiver) = mpsc::channel(BATCHES_MAX);
-        let stop = self.ctx.stop.clone();
-        let after = request.after.map(position_from_wire);
-        self.ctx.tasks.spawn(async move {
-            let resumed = async {
-                let after = match after.zip(request.lead_us) {
-                    Some((after, lead_us)) if request.is_tail => Some(fork::tail_after(&live, after, lead_us)),
-                    Some((after, lead_us)) => Some(fork::resume_after(&live, after, lead_us).await),
-                    None => after,
-                };
-                copy(&live, after, &sender).await;
-            };
-            tokio::select! {
-                () = resumed => {}
-                () = sender.closed() => {}
-                () = stop.cancelled() => {}
-            }
+        let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
+        // In the stream, so that the subscriber gets its response while the start is still being found.
+        let started = async move { Publisher::start(Subscriber::new(live), &request, settings.as_deref()).await };
+        let batches = stream::once(started).map_ok(|publisher| {
+            stream::try_unfold(Box::new(publisher), |mut it| async {
+                Ok::<_, Status>(it.next().await?.map(|batch| (batch, it)))
+            })
         });
         let sent = self.ctx.metrics.fabric_sent_bytes_total.clone();
-        Ok(Box::pin(ReceiverStream::new(receiver).map(move |batch| {
-            sent.inc_by(batch.as_ref().map_or(0, sound_bytes));
-            batch
-        })))
+        let counted = batches.try_flatten().inspect_ok(move |batch| {
+            sent.inc_by(sound_bytes(batch));
+        });
+        Ok(Box::pin(counted.take_until(self.ctx.stop.child_token().cancelled_owned())))
     }
 
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
@@ -126,80 +109,4 @@ impl FabricService for Fabric {
         let live = self.live(&request.mount)?;
         Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
     }
-}
-
-/// Sends what follows `after` for as long as the subscriber takes it.
-async fn copy(live: &LiveMount, mut after: Option<Position>, sender: &mpsc::Sender<Result<FrameBatch, Status>>) {
-    let mut appends = live.appends();
-    let mut first = true;
-    loop {
-        appends.mark_unchanged();
-        // Under one lock: what the frames need must not be forgotten before it is read.
-        let read = live.with_log(|log| {
-            let frames = match log.after(after, BATCH_BYTES) {
-                // Too far back: from the oldest, which the subscriber sees by the gap, and with its headers.
-                Err(LogError::Fallen { .. }) => {
-                    first = true;
-                    log.after(None, BATCH_BYTES)
-                }
-                other => other,
-            }?;
-            let last = frames.last().map(|frame| frame.position);
-            let mut batches = batches(log, frames, first);
-            for batch in &mut batches {
-                let unsent_us =
-                    batch.frames.last().map_or(0, |it| log.audio_us_after(Position { epoch: it.epoch, seq: it.seq }));
-                (batch.lead_us, batch.is_fallback) =
-                    (live.lead_us().map(|lead| lead - unsent_us), live.ends_with_fallback());
-            }
-            Ok::<_, LogError>((last, batches))
-        });
-        let (last, batches) = match read {
-            Ok(read) => read,
-            Err(error) => return drop(sender.send(Err(Status::out_of_range(error.to_string()))).await),
-        };
-        let Some(last) = last else {
-            if appends.changed().await.is_err() {
-                return;
-            }
-            continue;
-        };
-        let end = live.known_end().map(position_to_wire);
-        for batch in batches {
-            if sender.send(Ok(FrameBatch { end, ..batch })).await.is_err() {
-                return;
-            }
-        }
-        (after, first) = (Some(last), false);
-    }
-}
-
-/// One batch for each epoch among the frames: each says its content type and what it continues.
-fn batches(log: &MountLog, frames: Vec<Frame>, first: bool) -> Vec<FrameBatch> {
-    let mut batches: Vec<FrameBatch> = Vec::new();
-    let mut epoch = None;
-    let last = frames.last().map(|frame| frame.position).unwrap_or_default();
-    for frame in frames {
-        if epoch != Some(frame.position.epoch) {
-            epoch = Some(frame.position.epoch);
-            let start = log.epoch_start(frame.position.epoch).cloned();
-            let header = if first && batches.is_empty() {
-                log.header_for(frame.position).filter(|h| h.position != frame.position)
-            } else {
-                None
-            };
-            batches.push(FrameBatch {
-                header: header.map(to_wire),
-                content_type: start.as_ref().map_or_else(String::new, |s| s.content_type.clone()),
-                continues: start.and_then(|s| s.continues).map(position_to_wire),
-                title: (first && batches.is_empty()).then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
-                progress: log.progress_between(frame.position, last).into_iter().map(progress_to_wire).collect(),
-                ..FrameBatch::default()
-            });
-        }
-        let batch = batches.last_mut().expect("one was pushed for the first frame");
-        batch.marks.extend(log.marks().filter(|mark| mark.frame == frame.position).cloned().map(mark_to_wire));
-        batch.frames.push(to_wire(frame));
-    }
-    batches
 }

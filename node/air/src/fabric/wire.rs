@@ -39,7 +39,8 @@ pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
 
 /// The bytes of the frames in a batch.
 pub(super) fn sound_bytes(batch: &peer::FrameBatch) -> u64 {
-    batch.frames.iter().map(|frame| frame.data.len() as u64).sum()
+    let run = batch.run.iter().map(|run| &run.data);
+    batch.frames.iter().map(|frame| &frame.data).chain(run).map(|data| data.len() as u64).sum()
 }
 
 pub(super) fn progress_to_wire(Progress { position, sender, next }: Progress) -> peer::Progress {

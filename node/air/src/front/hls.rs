@@ -238,7 +238,8 @@ async fn held(
             return Err(no_such_segment());
         }
         let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
-        may_come = window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
+        may_come =
+            window.live().lacks_history() || window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
         sleep(LOOK_EVERY).await;
     }
     Err(not_yet())

@@ -97,8 +97,12 @@ impl Window {
         let (mut made, now) = (self.made.lock().expect("nothing panics while it holds the segments"), Instant::now());
         if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
             made.looked_at = Some(now);
-            let is_behind = self.live.is_behind(view);
-            self.live.with_log(|log| made.follow(log, now));
+            // A playlist cannot grow backwards, so it waits for the older frames.
+            let lacks_history = self.live.request_history();
+            let is_behind = lacks_history || self.live.is_behind(view);
+            if !lacks_history {
+                self.live.with_log(|log| made.follow(log, now));
+            }
             made.list(now, is_behind, |end, is_overdue| {
                 is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue)
             });

@@ -22,6 +22,7 @@ use tracing_mutex::stdsync::{Mutex, RwLock};
 
 use super::awake_clock::AwakeClock;
 
+mod copying;
 mod cursor;
 mod lag;
 mod listening;
@@ -32,6 +33,8 @@ mod source_handle;
 mod tests;
 mod way;
 
+use copying::Copying;
+pub(crate) use copying::Subscriber;
 pub(crate) use cursor::{Cursor, LineId, Next};
 use lag::KnownEnd;
 pub use listening::Listening;
@@ -131,6 +134,7 @@ pub struct LiveMount {
     end_elsewhere: Mutex<Option<KnownEnd>>,
     playout: Mutex<Playout>,
     waiting_sources: AtomicU32,
+    copying: Copying,
     /// The highest epoch that this node has chosen, used or not.
     chosen_epoch: AtomicU64,
 }
@@ -158,6 +162,7 @@ impl LiveMount {
             end_elsewhere: Mutex::default(),
             playout: Mutex::default(),
             waiting_sources: AtomicU32::new(0),
+            copying: Copying::default(),
             chosen_epoch: AtomicU64::new(0),
         }
     }
@@ -440,6 +445,7 @@ impl LiveMount {
             content_type,
             title: title.map(|title| title.without_url()).unwrap_or_default(),
             has_waiting_source: self.has_waiting_source(),
+            is_leftover: self.is_leftover(),
         }
     }
 }

@@ -11,6 +11,7 @@ mod live;
 mod ogg_tests;
 mod peer_queries;
 mod registry;
+mod replication_state;
 mod shows;
 
 pub(crate) use audience::{AGENT_CHARS_MAX, Attendance, Audience, Order, PAGE, Session};
@@ -19,8 +20,9 @@ pub use burst::Burst;
 pub use chunks::{Chunk, Joined, Missed};
 pub(crate) use hls_window::{Listed, Window};
 pub use isolation::Isolation;
-pub(crate) use live::{Cursor, LineId, Next, WaitingSource, Way};
+pub(crate) use live::{Cursor, LineId, Next, Subscriber, WaitingSource, Way};
 pub use live::{Listening, LiveMount, Seat, SourceHandle, SourceState};
 pub use peer_queries::{Elsewhere, Tail};
 pub use registry::OnAir;
+pub use replication_state::ReplicationState;
 pub use shows::Shows;

@@ -11,10 +11,11 @@ use tokio::sync::watch;
 use tracing_mutex::stdsync::RwLock;
 
 use super::{
-    Audience, Isolation, Shows,
+    Audience, Isolation, ReplicationState, Shows,
     awake_clock::AwakeClock,
     live::{Listening, LiveMount},
 };
+use crate::audio_connections::AudioConnections;
 
 const UNPOISONED: &str = "nothing panics while it holds the registry";
 
@@ -30,7 +31,14 @@ pub struct OnAir {
     audience: Audience,
     shows: Shows,
     isolation: Isolation,
+    replication: ReplicationState,
+    connections: AudioConnections,
+    /// Each running source holds a clone of the inner one.
+    source_count: Arc<SourceCount>,
 }
+
+#[derive(Debug, Default)]
+struct SourceCount(Arc<()>);
 
 impl OnAir {
     /// By which silence is counted.
@@ -64,6 +72,25 @@ impl OnAir {
     #[must_use]
     pub fn isolation(&self) -> &Isolation {
         &self.isolation
+    }
+
+    /// How well this node's copies keep up.
+    #[must_use]
+    pub fn replication(&self) -> &ReplicationState {
+        &self.replication
+    }
+
+    pub(crate) fn connections(&self) -> &AudioConnections {
+        &self.connections
+    }
+
+    /// Counts a source as running until the result is dropped.
+    pub(crate) fn count_source(&self) -> impl Send + use<> {
+        self.source_count.0.clone()
+    }
+
+    pub(crate) fn running_sources(&self) -> usize {
+        Arc::strong_count(&self.source_count.0) - 1
     }
 
     /// A mount's log, if this node has one.

@@ -25,6 +25,7 @@ use crate::onair::{LiveMount, Seat, SourceHandle, WaitingSource};
 mod ended;
 mod limits;
 mod playout;
+mod read_interval;
 mod saved;
 mod sender_frames;
 mod titles;
@@ -33,6 +34,7 @@ mod waiting;
 pub(crate) use ended::Ended;
 use limits::Junk;
 pub(crate) use limits::source_timeout;
+use read_interval::read_at;
 pub(crate) use saved::SavedPump;
 use sender_frames::Numbering;
 
@@ -189,6 +191,7 @@ impl Pump {
         let raft = self.claims.context().raft.clone();
         let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
         let stop = self.seat.stop.clone();
+        let (_counted, mut read_due) = (self.claims.context().on_air.count_source(), None);
         self.last_buffer = self.buffer();
         loop {
             // As far as this process was awake to hear it.
@@ -199,10 +202,9 @@ impl Pump {
             let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.seat.aside.clone());
             tokio::select! {
                 () = sleep(pause), if !pause.is_zero() => self.received(),
-                read = body.next(stream), if pause.is_zero() => match read {
-                    Ok(Some(data)) => if let Some(ended) = self.take_read(&data) { return ended },
-                    Ok(None) => return self.finish(Ended::Source).await,
-                    Err(error) => return self.finish(Ended::Broke(error)).await,
+                read = read_at(read_due, body, stream), if pause.is_zero() => match self.take_arrived(read, body, stream).await {
+                    Ok(due) => read_due = due,
+                    Err(ended) => return ended,
                 },
                 Some(title) = titles.recv() => self.title(&title),
                 () = stop.cancelled() => return Ended::Stopped,

@@ -1,0 +1,71 @@
+//! How much audio one TCP connection between two nodes is given.
+//!
+//! Under CUBIC, one connection carries about `1.22 × segment size / (round trip × √loss)` (Mathis et al. 1997), whatever the link's
+//! bandwidth: 0.9 Mbit/s at 150 ms and 1 % loss. So a distant peer gets several connections.
+
+use std::time::Duration;
+
+/// Connections for audio from one peer. At 150 ms and 1 % loss they carry about 25 Mbit/s.
+pub const CONNECTIONS_MAX: usize = 32;
+
+/// The formula's numerator for segments of 1,400 bytes, in bits.
+const WINDOW_BITS: u64 = 1_400 * 8 * 122 / 100;
+/// The loss that is planned for even where none was measured, because it comes without warning.
+const LOSS_PPM_MIN: u32 = 10_000;
+/// A connection gets this fraction of what it can carry, so that it catches up quickly after a loss.
+const HEADROOM: u64 = 4;
+
+/// The bits per second that a connection is given on a link.
+#[must_use]
+pub fn budget_bits_per_s(round_trip: Duration, loss_ppm: u32) -> u64 {
+    let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX).max(1);
+    let root_of_loss_permille = u64::from(loss_ppm.max(LOSS_PPM_MIN).isqrt());
+    WINDOW_BITS * 1_000_000 / HEADROOM / root_of_loss_permille / round_trip_ms
+}
+
+/// Which of the connections with these loads takes another stream; `None` for a new connection.
+#[must_use]
+pub fn place(loads: &[u64], stream: u64, budget: u64) -> Option<usize> {
+    let (index, least) = loads.iter().copied().enumerate().min_by_key(|(_, load)| *load)?;
+    (least + stream <= budget || least == 0 || loads.len() >= CONNECTIONS_MAX).then_some(index)
+}
+
+/// Whether a stream should leave its connection, whose `load` includes it, because the link or the bit rates have changed.
+#[must_use]
+pub fn should_move(loads: &[u64], load: u64, stream: u64, budget: u64) -> bool {
+    let elsewhere = place(loads, stream, budget).map_or(0, |index| loads[index]);
+    load > budget.saturating_mul(3) / 2 && (elsewhere + stream) * 3 / 2 < load
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn connections(streams: usize, bits_per_s: u64, rtt_ms: u64, loss_ppm: u32) -> Vec<u64> {
+        let (mut loads, budget) = (Vec::new(), budget_bits_per_s(Duration::from_millis(rtt_ms), loss_ppm));
+        for _ in 0..streams {
+            match place(&loads, bits_per_s, budget) {
+                Some(index) => loads[index] += bits_per_s,
+                None => loads.push(bits_per_s),
+            }
+        }
+        assert!(loads.iter().all(|load| !should_move(&loads, *load, bits_per_s, budget)), "{loads:?}");
+        loads
+    }
+
+    #[test]
+    fn distance_and_loss_add_connections_up_to_the_limit() {
+        assert_eq!(connections(1_000, 32_000, 0, 0).len(), 1);
+        assert_eq!(connections(50, 32_000, 150, 0).len(), 8);
+        assert_eq!(connections(50, 32_000, 150, 30_000).len(), 13);
+        assert_eq!(connections(3, 320_000, 300, 0).len(), 3);
+        assert_eq!(connections(1_000, 128_000, 150, 0).len(), CONNECTIONS_MAX);
+    }
+
+    #[test]
+    fn streams_leave_a_connection_that_was_filled_before_the_link_was_measured() {
+        let budget = budget_bits_per_s(Duration::from_millis(150), 0);
+        assert!(should_move(&[1_600_000], 1_600_000, 32_000, budget));
+        assert!(!should_move(&[1_600_000], 1_600_000, 1_600_000, budget), "a single stream cannot be split");
+    }
+}

@@ -1,0 +1,78 @@
+//! Whether a node that has started, or is back from a partition, has the audio that it needs to serve listeners.
+
+use autoradio_machine::{Catalog, MountName};
+
+use crate::{ClusterView, fitness::is_alive, followers::Spread};
+
+/// After this long a node counts as ready whatever it lacks, so that one bad link does not keep it from serving its other mounts.
+pub const CATCH_UP_MS_MAX: u64 = 60_000;
+/// How long it waits for the report of an origin that may be dead. Other nodes retry their reports every two seconds.
+const REPORT_TIMEOUT_MS: u64 = 3_000;
+
+/// How far a returning node has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CatchUp {
+    /// It lacks the live edge of a mount that it follows.
+    Behind,
+    /// It lacks nothing that it knows of, but reports may be missing.
+    Provisional,
+    /// It can serve.
+    Done,
+}
+
+/// Judges a node that has been catching up for `for_ms`. `is_current` says whether its log of a mount is at the live edge. The
+/// catalog is passed separately because the view's may still be the one from before the return.
+#[must_use]
+pub fn catch_up(
+    view: &ClusterView,
+    catalog: &Catalog,
+    for_ms: u64,
+    is_current: impl Fn(&MountName) -> bool,
+) -> CatchUp {
+    let (spread, awaits_reports) = (Spread::of(view), for_ms < REPORT_TIMEOUT_MS);
+    let is_on_air = |mount: &MountName, origin| match view.loads.get(&origin).filter(|_| is_alive(view, origin)) {
+        Some(heard) => heard.load.mounts.get(mount).is_some_and(|log| log.live),
+        None => awaits_reports,
+    };
+    let is_behind = catalog.origins.iter().any(|(mount, claim)| {
+        let origin = claim.origin.node;
+        origin != view.me
+            && is_on_air(mount, origin)
+            && spread.followers(mount, origin).contains(&view.me)
+            && !is_current(mount)
+    });
+    match (is_behind && for_ms < CATCH_UP_MS_MAX, awaits_reports) {
+        (true, _) => CatchUp::Behind,
+        (false, true) => CatchUp::Provisional,
+        (false, false) => CatchUp::Done,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::Example;
+
+    fn judge(it: &Example, for_ms: u64, is_current: bool) -> CatchUp {
+        catch_up(&it.view, &it.view.catalog, for_ms, |_| is_current)
+    }
+
+    #[test]
+    fn node_is_behind_until_it_has_every_live_mount_that_it_follows() {
+        let mut it = Example::nodes(3);
+        assert_eq!(judge(&it, 0, false), CatchUp::Provisional);
+        it.on_air("/a", 2, 7, 100, &[2, 3]);
+        assert_eq!([false, true].map(|is_current| judge(&it, 5_000, is_current)), [CatchUp::Behind, CatchUp::Done]);
+        assert_eq!(judge(&it, CATCH_UP_MS_MAX, false), CatchUp::Done);
+    }
+
+    #[test]
+    fn stalled_sources_and_dead_origins_are_not_waited_for() {
+        let mut it = Example::nodes(3);
+        it.on_air("/a", 2, 7, 100, &[2, 3]);
+        it.log("/a", 2, 7, 100).live = false;
+        assert_eq!(judge(&it, 5_000, false), CatchUp::Done);
+        it.view.loads.remove(&2);
+        assert_eq!([0, 5_000].map(|for_ms| judge(&it, for_ms, false)), [CatchUp::Behind, CatchUp::Done]);
+    }
+}

@@ -1,0 +1,174 @@
+//! The distribution tree of a mount: which node copies it from which.
+//!
+//! Every node computes the same tree from the load reports, so there is no protocol for it. The nodes are put in an order that
+//! depends only on the mount and their ids, and each takes the nearest earlier node that has room as its parent. Because a parent is
+//! always earlier, nodes that disagree on distances or on who holds the mount still form no cycle.
+
+use autoradio_machine::{MountName, NodeId};
+
+use crate::{
+    ClusterView, Load,
+    fitness::is_alive,
+    followers::{FOLLOWERS, Spread},
+    seeded_hash::{hash, mix},
+};
+
+/// Children of one node. One fewer than the six copies that a node may send, which leaves room for a child of a failed node.
+pub const CHILDREN_MAX: usize = 5;
+
+/// Round trips are compared in steps of this size, so that measurement noise does not rearrange a tree.
+const DISTANCE_STEP_MS: u32 = 10;
+/// The distance between nodes that have not measured it, in steps.
+const UNMEASURED: u32 = 10;
+/// The distance to a node that cannot be reached: further than any that can.
+const UNREACHABLE: u32 = 10_000;
+/// What a hop adds to the length of a path, in steps. It keeps a tree flat where all distances are equal.
+const HOP: u32 = 2;
+/// How much more the link to a parent counts than the parent's own path from the origin. Short links save the long-distance
+/// traffic and lose fewer packets; short paths only save delay.
+const LINK_WEIGHT: u32 = 4;
+
+/// The living nodes and the distances between them: what is the same for the trees of all mounts.
+#[derive(Clone, Debug)]
+pub struct Topology<'a> {
+    view: &'a ClusterView,
+    spread: Spread,
+    nodes: Vec<(NodeId, &'a Load)>,
+    /// From each node to each, in steps.
+    distances: Vec<Vec<u32>>,
+}
+
+/// Who copies a mount from whom. It is empty while the mount has no living origin.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Tree {
+    /// The origin first. A parent stands before its children.
+    members: Vec<Member>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Member {
+    node: NodeId,
+    /// Its index in the topology.
+    index: usize,
+    /// Its parent's index among the members.
+    parent: Option<usize>,
+    children: usize,
+    /// The length of its path from the origin, in steps.
+    path: u32,
+    /// False while it has no frame yet.
+    can_feed: bool,
+}
+
+impl<'a> Topology<'a> {
+    /// As a view has them.
+    #[must_use]
+    pub fn of(view: &'a ClusterView) -> Self {
+        let is_living = |id: &NodeId| view.catalog.members.contains_key(id) && is_alive(view, *id);
+        let nodes: Vec<_> =
+            view.loads.iter().filter(|(id, _)| is_living(id)).map(|(id, it)| (*id, &*it.load)).collect();
+        let distance = |(a, at_a): &(NodeId, &Load), (b, at_b): &(NodeId, &Load)| {
+            if at_a.unreached.contains_key(b) {
+                return UNREACHABLE;
+            }
+            let links = [at_a.links.get(b), at_b.links.get(a)];
+            links
+                .into_iter()
+                .flatten()
+                .map(|link| (link.rtt_ms / DISTANCE_STEP_MS).min(UNREACHABLE))
+                .max()
+                .unwrap_or(UNMEASURED)
+        };
+        let distances = nodes.iter().map(|a| nodes.iter().map(|b| distance(a, b)).collect()).collect();
+        Self { view, spread: Spread::of(view), nodes, distances }
+    }
+
+    /// The tree over the mount's origin, its followers, the nodes that report a copy, and `joining`, which is about to.
+    #[must_use]
+    pub fn tree(&self, mount: &MountName, joining: Option<NodeId>) -> Tree {
+        let origin = self.view.catalog.origins.get(mount).map(|claim| claim.origin.node);
+        let Some(origin) = origin.filter(|origin| self.nodes.iter().any(|(id, _)| id == origin)) else {
+            return Tree::default();
+        };
+        let (followers, seed) = (self.spread.followers(mount, origin), hash(mount.as_str()));
+        let member =
+            |(index, (node, load)): (usize, &(NodeId, &Load))| {
+                let log = load.mounts.get(mount).filter(|log| !log.is_leftover);
+                let can_feed = *node == origin || log.is_some_and(|log| log.epoch > 0);
+                (*node == origin || log.is_some() || followers.contains(node) || joining == Some(*node))
+                    .then_some(Member { node: *node, index, parent: None, children: 0, path: 0, can_feed })
+            };
+        let mut members: Vec<_> = self.nodes.iter().enumerate().filter_map(member).collect();
+        members.sort_by_cached_key(|it| (it.node != origin, !followers.contains(&it.node), !mix(seed ^ mix(it.node))));
+        for at in 1..members.len() {
+            // The followers are what survives the origin, so they get each frame first.
+            let nearest = || self.candidates(&members, at, CHILDREN_MAX).min();
+            let parent = if at <= FOLLOWERS { 0 } else { nearest().map_or(0, |(.., parent)| parent) };
+            members[parent].children += 1;
+            members[at].parent = Some(parent);
+            members[at].path = members[parent].path + self.distances[members[at].index][members[parent].index] + HOP;
+        }
+        Tree { members }
+    }
+
+    /// The nodes that `node` may copy from without risking a cycle: its parent first, then the nearest that have room.
+    #[must_use]
+    pub fn upstreams(&self, tree: &Tree, node: NodeId) -> Vec<NodeId> {
+        let Some(at) = tree.position(node) else { return Vec::new() };
+        let mut candidates: Vec<_> = self.candidates(&tree.members, at, usize::MAX).collect();
+        let has_room = |index: usize| tree.members[index].children < CHILDREN_MAX;
+        candidates
+            .sort_by_key(|&(cost, tie, index)| (Some(index) != tree.members[at].parent, !has_room(index), cost, tie));
+        candidates.into_iter().map(|(.., index)| tree.members[index].node).collect()
+    }
+
+    /// The earlier members with fewer than `children_max` children: each one's cost as a parent, a tie-breaker, and its index.
+    fn candidates(
+        &self,
+        members: &[Member],
+        at: usize,
+        children_max: usize,
+    ) -> impl Iterator<Item = (u32, u64, usize)> {
+        let (child, distances) = (mix(members[at].node), &self.distances[members[at].index]);
+        let earlier = members[..at].iter().enumerate().filter(move |(_, it)| it.can_feed && it.children < children_max);
+        earlier.map(move |(index, it)| (LINK_WEIGHT * distances[it.index] + it.path, mix(child ^ it.node), index))
+    }
+}
+
+impl Tree {
+    /// The tree of one mount. For many, make one [`Topology`].
+    #[must_use]
+    pub fn of(view: &ClusterView, mount: &MountName) -> Self {
+        Topology::of(view).tree(mount, None)
+    }
+
+    fn position(&self, node: NodeId) -> Option<usize> {
+        self.members.iter().position(|member| member.node == node)
+    }
+
+    /// The origin and the nodes that copy the mount.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().map(|member| member.node)
+    }
+
+    /// The node that `node` copies from. `None` for the origin, and for a node that is not in the tree.
+    #[must_use]
+    pub fn parent(&self, node: NodeId) -> Option<NodeId> {
+        Some(self.members[self.members[self.position(node)?].parent?].node)
+    }
+
+    /// The nodes that copy from `node`.
+    #[must_use]
+    pub fn children(&self, node: NodeId) -> Vec<NodeId> {
+        let Some(at) = self.position(node) else { return Vec::new() };
+        self.members.iter().filter(|member| member.parent == Some(at)).map(|member| member.node).collect()
+    }
+
+    /// The hops from the origin to `node`; 0 for a node that is not in the tree.
+    #[must_use]
+    pub fn depth(&self, node: NodeId) -> usize {
+        std::iter::successors(self.parent(node), |node| self.parent(*node)).count()
+    }
+}
+
+#[cfg(test)]
+mod tests;

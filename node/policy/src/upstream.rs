@@ -1,0 +1,164 @@
+//! Chooses the node that one copy of a mount is read from: its parent in the [tree](crate::tree), unless that fails or stalls.
+//!
+//! It decides from load reports alone, so a mount without a source causes no traffic.
+
+use std::collections::BTreeMap;
+
+use autoradio_machine::{MountName, NodeId};
+
+use crate::{
+    ClusterView,
+    fitness::{is_alive, is_prompt},
+    followers::upstreams,
+    lag::{self, Lag, Place},
+    link,
+};
+
+/// An upstream that sends nothing for this long, plus some round trips, while another node has more, has stalled.
+pub const STALL_MS: u64 = 1_500;
+/// Round trips added to [`STALL_MS`]: a new connection takes three, and TCP about as many to repair a loss.
+const STALL_ROUND_TRIPS: u32 = 4;
+/// The stall timeout doubles after this many stalls without a frame, up to [`DOUBLINGS_MAX`] times.
+const STALLS_PER_DOUBLING: u32 = 4;
+const DOUBLINGS_MAX: u32 = 4;
+/// How long a reported frame may take to arrive. A report can overtake the frame, and Ogg pages may be seconds apart.
+const IN_FLIGHT_MS: u64 = 500;
+/// The first and the longest wait before a failed node is tried again, if there is no other.
+const RETRY_MS: (u64, u64) = (50, 2_000);
+/// The first and the longest wait before a working upstream is left for a parent that has failed.
+const RETURN_MS: (u64, u64) = (500, 300_000);
+/// A stall or a timeout counts as this many failures, because finding out takes seconds of the listeners' buffers.
+const STALL_STRIKES: u32 = 5;
+/// Failures are forgotten after this long.
+const FORGIVEN_MS: u64 = 600_000;
+
+/// How an upstream has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// It rejected the subscription, or ended it.
+    Ended,
+    /// It did not respond in time.
+    TimedOut,
+    /// It sends nothing, or slower than the stream plays, while other nodes have more.
+    Stalled,
+}
+
+/// The state of one copy at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct CopyState<'a> {
+    /// The cluster.
+    pub view: &'a ClusterView,
+    /// The mount.
+    pub mount: &'a MountName,
+    /// The copy's newest frame.
+    pub newest: Place,
+    /// A monotonic time.
+    pub now_ms: u64,
+}
+
+impl CopyState<'_> {
+    fn is_ahead(&self, node: NodeId) -> bool {
+        let log = self.view.loads.get(&node).and_then(|heard| heard.load.mounts.get(self.mount));
+        is_alive(self.view, node) && log.is_some_and(|log| (log.epoch, log.seq) > self.newest)
+    }
+
+    fn is_reached(&self, node: NodeId) -> bool {
+        self.view.told.get(&self.view.me).is_none_or(|told| !told.unreached.contains_key(&node))
+    }
+}
+
+/// What one copy remembers of its upstreams.
+#[derive(Clone, Debug, Default)]
+pub struct UpstreamChoice {
+    failed: BTreeMap<NodeId, Failed>,
+    /// The copy's newest frame when another node was first seen to have more, and when that was.
+    behind: Option<(Place, u64)>,
+    /// Stalls since then. If the frames cannot be had, the attempts become rare.
+    stalls: u32,
+    lag: Lag,
+    /// Whether the last upstream stalled, so that the next one must have more than this copy.
+    needs_more: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Failed {
+    at_ms: u64,
+    /// Failures since it last sent a frame.
+    in_a_row: u32,
+    strikes: u32,
+}
+
+fn doubled((first, longest): (u64, u64), count: u32) -> u64 {
+    count.checked_sub(1).map_or(0, |doublings| (first << doublings.min(20)).min(longest))
+}
+
+impl UpstreamChoice {
+    /// Records a failure. `had_frames`: the subscription had delivered something before.
+    pub fn fail(&mut self, node: NodeId, failure: Failure, had_frames: bool, now_ms: u64) {
+        self.failed.retain(|_, failed| now_ms < failed.at_ms + FORGIVEN_MS);
+        let failed = self.failed.entry(node).or_default();
+        failed.at_ms = now_ms;
+        failed.in_a_row = if had_frames || failure == Failure::Stalled { 0 } else { failed.in_a_row.saturating_add(1) };
+        failed.strikes = failed.strikes.saturating_add(if failure == Failure::Ended { 1 } else { STALL_STRIKES });
+        self.needs_more = failure == Failure::Stalled;
+    }
+
+    /// Forgets a node's failures, because it has claimed the mount.
+    pub fn forgive(&mut self, node: NodeId) {
+        self.failed.remove(&node);
+    }
+
+    fn has_waited(&self, node: NodeId, now_ms: u64, wait_ms: impl Fn(&Failed) -> u64) -> bool {
+        self.failed.get(&node).is_none_or(|failed| now_ms >= failed.at_ms + wait_ms(failed))
+    }
+
+    /// Whether a working upstream may be left for this node.
+    #[must_use]
+    pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
+        copy.is_reached(node) && self.has_waited(node, copy.now_ms, |failed| doubled(RETURN_MS, failed.strikes))
+    }
+
+    /// The node to subscribe to; `None` while every node that has the log has just failed. `in_tree` is
+    /// [`Topology::upstreams`](crate::tree::Topology::upstreams).
+    pub fn choose(&mut self, copy: &CopyState<'_>, in_tree: &[NodeId]) -> Option<NodeId> {
+        let needs_more = std::mem::take(&mut self.needs_more);
+        let may_retry =
+            |node: &NodeId| self.has_waited(*node, copy.now_ms, |failed| doubled(RETRY_MS, failed.in_a_row));
+        let others = upstreams(copy.view, copy.mount, copy.view.me);
+        in_tree.iter().chain(&others).copied().filter(may_retry).min_by_key(|&node| {
+            let is_usable = is_alive(copy.view, node) && copy.is_reached(node);
+            (!is_usable, needs_more && !copy.is_ahead(node), !in_tree.contains(&node), !self.may_return_to(copy, node))
+        })
+    }
+
+    /// Whether `upstream`, which has sent nothing for `silent_ms`, has stalled. Call it several times a second during a silence.
+    pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, silent_ms: u64) -> bool {
+        if lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, place)| place <= copy.newest) {
+            self.behind = None;
+            return false;
+        }
+        let since_ms = match self.behind {
+            Some((at, since_ms)) if at == copy.newest => since_ms,
+            _ => {
+                (self.behind, self.stalls) = (Some((copy.newest, copy.now_ms)), 0);
+                copy.now_ms
+            }
+        };
+        let round_trip = link::round_trip(copy.view, upstream);
+        // An upstream that lacks the frames too is repairing its own subscription.
+        let is_repairing = is_prompt(copy.view, upstream) && !copy.is_ahead(upstream);
+        let doublings = u32::from(is_repairing) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
+        let has_stalled = silent_ms >= link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS) << doublings
+            && copy.now_ms >= since_ms + link::timeout_ms(IN_FLIGHT_MS, round_trip, 1);
+        self.stalls = self.stalls.saturating_add(has_stalled.into());
+        has_stalled
+    }
+
+    /// Whether `upstream` sends slower than the stream plays, while another node keeps up. Call it every two seconds.
+    pub fn is_too_slow(&mut self, copy: &CopyState<'_>, upstream: NodeId) -> bool {
+        self.lag.look(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream))).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+use super::*;
+use crate::example::{Example, name};
+
+/// Node 1 copies `/live`, which node 2 sends. Its parent is node 3.
+const IN_TREE: [NodeId; 3] = [3, 4, 2];
+
+fn cluster() -> Example {
+    let mut it = Example::nodes(5);
+    it.on_air("/live", 2, 7, 100, &[1, 2, 3, 4, 5]);
+    it
+}
+
+fn at<R>(it: &Example, now_ms: u64, f: impl FnOnce(&CopyState<'_>) -> R) -> R {
+    f(&CopyState { view: &it.view, mount: &name("/live"), newest: (7, 100), now_ms })
+}
+
+/// After how long a silence of node 3 counts as a stall.
+fn stall_ms(it: &Example) -> Option<u64> {
+    let mut choice = UpstreamChoice::default();
+    (0..60_000).step_by(250).find(|ms| at(it, *ms, |copy| choice.has_stalled(copy, 3, *ms)))
+}
+
+#[test]
+fn silence_is_a_stall_only_if_another_node_has_more() {
+    let mut it = cluster();
+    assert_eq!(stall_ms(&it), None);
+    it.log("/live", 2, 7, 150);
+    assert_eq!(stall_ms(&it), Some(3_000), "the parent is alive and lacks the frames too");
+    it.heard(3).age_ms = 2_500;
+    assert_eq!(stall_ms(&it), Some(1_500));
+    it.load(1).links.insert(3, link::Link { rtt_ms: 250, ..link::Link::default() });
+    assert_eq!(stall_ms(&it), Some(2_500));
+}
+
+#[test]
+fn report_that_overtakes_a_slow_page_is_no_stall() {
+    let mut it = cluster();
+    it.log("/live", 3, 7, 101);
+    assert!(!at(&it, 9_000, |copy| UpstreamChoice::default().has_stalled(copy, 3, 9_000)));
+}
+
+#[test]
+fn after_a_stall_the_next_upstream_has_the_missing_frames() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    assert_eq!(at(&it, 0, |copy| choice.choose(copy, &IN_TREE)), Some(3));
+    it.log("/live", 2, 7, 150);
+    choice.fail(3, Failure::Stalled, true, 0);
+    assert_eq!(at(&it, 0, |copy| choice.choose(copy, &IN_TREE)), Some(2));
+    assert_eq!([7_999, 8_000].map(|ms| at(&it, ms, |copy| choice.may_return_to(copy, 3))), [false, true]);
+}
+
+#[test]
+fn failing_nodes_are_retried_less_and_less_often() {
+    let (mut it, mut choice) = (Example::nodes(2), UpstreamChoice::default());
+    it.on_air("/live", 2, 7, 100, &[1, 2]);
+    let attempt = |ms: &u64| {
+        let chosen = at(&it, *ms, |copy| choice.choose(copy, &[2]));
+        chosen.inspect(|node| choice.fail(*node, Failure::Ended, false, *ms)).is_some()
+    };
+    assert_eq!((0..8_000).filter(attempt).collect::<Vec<_>>(), [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150]);
+}
+
+#[test]
+fn without_a_tree_the_longest_log_is_copied() {
+    let mut it = cluster();
+    it.heard(2).age_ms = 60_000;
+    it.log("/live", 5, 7, 120);
+    assert_eq!(at(&it, 0, |copy| UpstreamChoice::default().choose(copy, &[])), Some(5));
+}
