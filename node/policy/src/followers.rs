@@ -9,7 +9,7 @@ use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
-    fitness::{fitness, is_alive},
+    fitness::{Unfit, fitness, is_alive},
     seeded_hash::{hash, mix},
 };
 
@@ -33,6 +33,16 @@ impl Spread {
     pub fn of(view: &ClusterView) -> Self {
         let living = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id));
         Self(living.map(|node| Place { node, mixed: mix(node), unfit: fitness(view, node).is_err() }).collect())
+    }
+
+    /// As it will be once this node is ready. A node copies these logs while it catches up.
+    #[must_use]
+    pub fn once_ready(view: &ClusterView) -> Self {
+        let mut spread = Self::of(view);
+        if fitness(view, view.me) == Err(Unfit::NotReady) {
+            spread.0.iter_mut().filter(|place| place.node == view.me).for_each(|place| place.unfit = false);
+        }
+        spread
     }
 
     /// The nodes that must hold the mount's log besides `origin`, whoever listens: highest random weight (Thaler and
@@ -65,7 +75,7 @@ pub struct Followed {
 impl Followed {
     /// Takes in what is new.
     pub fn update(&mut self, view: &ClusterView) {
-        let spread = Spread::of(view);
+        let spread = Spread::once_ready(view);
         if spread == self.spread && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
             return;
         }

@@ -29,7 +29,7 @@ pub fn catch_up(
     for_ms: u64,
     is_current: impl Fn(&MountName) -> bool,
 ) -> CatchUp {
-    let (spread, awaits_reports) = (Spread::of(view), for_ms < REPORT_TIMEOUT_MS);
+    let (spread, awaits_reports) = (Spread::once_ready(view), for_ms < REPORT_TIMEOUT_MS);
     let is_on_air = |mount: &MountName, origin| match view.loads.get(&origin).filter(|_| is_alive(view, origin)) {
         Some(heard) => heard.load.mounts.get(mount).is_some_and(|log| log.live),
         None => awaits_reports,
@@ -64,6 +64,14 @@ mod tests {
         it.on_air("/a", 2, 7, 100, &[2, 3]);
         assert_eq!([false, true].map(|is_current| judge(&it, 5_000, is_current)), [CatchUp::Behind, CatchUp::Done]);
         assert_eq!(judge(&it, CATCH_UP_MS_MAX, false), CatchUp::Done);
+    }
+
+    #[test]
+    fn node_that_is_not_ready_yet_is_judged_by_the_mounts_that_it_will_follow() {
+        let mut it = Example::nodes(6);
+        (0..20).for_each(|n| it.on_air(&format!("/m{n}"), 2, 7, 100, &[2]));
+        it.load(1).ready = false;
+        assert_eq!(judge(&it, 5_000, false), CatchUp::Behind);
     }
 
     #[test]

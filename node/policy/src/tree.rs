@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 use crate::{
     ClusterView, Load,
     fitness::is_alive,
-    followers::{FOLLOWERS, Spread},
+    followers::Spread,
     seeded_hash::{hash, mix},
 };
 
@@ -98,12 +98,14 @@ impl<'a> Topology<'a> {
                     .then_some(Member { node: *node, index, parent: None, children: 0, path: 0, can_feed })
             };
         let mut members: Vec<_> = self.nodes.iter().enumerate().filter_map(member).collect();
-        members.sort_by_cached_key(|it| (it.node != origin, !followers.contains(&it.node), !mix(seed ^ mix(it.node))));
+        members.sort_by_cached_key(|it| (it.node != origin, !mix(seed ^ mix(it.node))));
+        members[0].children = followers.len();
         for at in 1..members.len() {
             // The followers are what survives the origin, so they get each frame first.
-            let nearest = || self.candidates(&members, at, CHILDREN_MAX).min();
-            let parent = if at <= FOLLOWERS { 0 } else { nearest().map_or(0, |(.., parent)| parent) };
-            members[parent].children += 1;
+            let is_follower = followers.contains(&members[at].node);
+            let nearest = self.candidates(&members, at, CHILDREN_MAX).min().filter(|_| !is_follower);
+            let parent = nearest.map_or(0, |(.., parent)| parent);
+            members[parent].children += usize::from(!is_follower);
             members[at].parent = Some(parent);
             members[at].path = members[parent].path + self.distances[members[at].index][members[parent].index] + HOP;
         }

@@ -62,6 +62,13 @@ impl CopyState<'_> {
         is_alive(self.view, node) && log.is_some_and(|log| (log.epoch, log.seq) > self.newest)
     }
 
+    /// Whether the origin is sending, and `node` receives nothing of it.
+    fn is_dormant(&self, node: NodeId) -> bool {
+        let is_live =
+            |node| self.view.loads.get(&node).and_then(|it| it.load.mounts.get(self.mount)).is_some_and(|log| log.live);
+        self.view.catalog.origins.get(self.mount).is_some_and(|claim| is_live(claim.origin.node)) && !is_live(node)
+    }
+
     fn is_reached(&self, node: NodeId) -> bool {
         self.view.told.get(&self.view.me).is_none_or(|told| !told.unreached.contains_key(&node))
     }
@@ -115,7 +122,9 @@ impl UpstreamChoice {
     /// Whether a working upstream may be left for this node.
     #[must_use]
     pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
-        copy.is_reached(node) && self.has_waited(node, copy.now_ms, |failed| doubled(RETURN_MS, failed.strikes))
+        copy.is_reached(node)
+            && !copy.is_dormant(node)
+            && self.has_waited(node, copy.now_ms, |failed| doubled(RETURN_MS, failed.strikes))
     }
 
     /// The node to subscribe to; `None` while every node that has the log has just failed. `in_tree` is
@@ -127,7 +136,7 @@ impl UpstreamChoice {
         let others = upstreams(copy.view, copy.mount, copy.view.me);
         in_tree.iter().chain(&others).copied().filter(may_retry).min_by_key(|&node| {
             let is_usable = is_alive(copy.view, node) && copy.is_reached(node);
-            (!is_usable, needs_more && !copy.is_ahead(node), !in_tree.contains(&node), !self.may_return_to(copy, node))
+            (!is_usable, needs_more && !copy.is_ahead(node), !self.may_return_to(copy, node), !in_tree.contains(&node))
         })
     }
 

@@ -111,7 +111,7 @@ pub(super) struct Follower {
     claim: Option<Claim>,
     /// The parent in the tree, as last computed. `None` without a living origin.
     parent: Option<NodeId>,
-    /// The end of the log, if that was old when copying began. No listener is in the middle of it.
+    /// The end of the log, if that was old and unused when copying began. No listener is in the middle of it.
     stale_end: Option<Position>,
     /// When a subscription last failed.
     failed_ms: Option<u64>,
@@ -135,7 +135,8 @@ impl Drop for Subscription {
 
 impl Follower {
     pub(super) fn new(live: Arc<LiveMount>, wanted: Instant) -> Self {
-        let (stale_end, choice) = (live.newest().filter(|_| live.is_past()), UpstreamChoice::default());
+        let (stale_end, choice) =
+            (live.newest().filter(|_| live.is_past() && live.is_leftover()), UpstreamChoice::default());
         Self {
             live,
             wanted,

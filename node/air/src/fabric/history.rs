@@ -7,7 +7,10 @@ use autoradio_machine::{NodeId, hex_id};
 use autoradio_media::{EpochStart, LogLimits, MountLog, Position};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
 use tonic::Status;
 
 use super::{
@@ -20,6 +23,7 @@ use crate::{context::Context, onair::LiveMount};
 pub(super) const CONCURRENT_MAX: usize = 2;
 /// After this long, the live audio has replaced half of what is being fetched.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Fetches the history from `node` whenever it is missing. Never returns.
 pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, turns: &Semaphore) -> Status {
@@ -29,11 +33,19 @@ pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId,
             turn = turns.acquire() => turn.ok(),
             () = live.until_history_is_wanted() => None,
         };
-        let fetched = timeout(FETCH_TIMEOUT, Box::pin(fetch(ctx, live, node))).await;
-        let older = fetched.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out"))).inspect_err(|status| {
-            tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames");
-        });
-        live.settle_history(older.ok());
+        live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
+    }
+}
+
+async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> MountLog {
+    loop {
+        match fetch(ctx, live, node).await {
+            Ok(older) => return older,
+            Err(status) => {
+                tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying")
+            }
+        }
+        sleep(RETRY_AFTER).await;
     }
 }
 

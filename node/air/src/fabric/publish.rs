@@ -46,7 +46,7 @@ impl Publisher {
         let (live, after) = (subscriber.live(), request.after.map(position_from_wire));
         let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
         let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
-        if needs_history && !live.wait_for_history().await && after.is_some() {
+        if needs_history && !live.wait_for_history().await && (after.is_some() || request.before.is_some()) {
             return Err(Status::out_of_range("this node is still fetching the older frames"));
         }
         let after = match after.zip(request.lead_us) {

@@ -57,7 +57,7 @@ fn dead_leftover_empty_and_unreachable_nodes_feed_nobody() {
         let node = inner(&it).unwrap();
         fault(&mut it, node);
         let tree = tree(&it);
-        assert_eq!(tree.children(node), []);
+        assert!(tree.children(node).is_empty());
         assert!((2..=25).all(|other| other == node || tree.parent(other).is_some()));
     }
 }

@@ -67,3 +67,20 @@ fn without_a_tree_the_longest_log_is_copied() {
     it.log("/live", 5, 7, 120);
     assert_eq!(at(&it, 0, |copy| UpstreamChoice::default().choose(copy, &[])), Some(5));
 }
+
+#[test]
+fn follower_leaves_an_origin_that_stalls_for_any_node_that_has_more() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    it.log("/live", 2, 7, 150);
+    it.log("/live", 5, 7, 140);
+    choice.fail(2, Failure::Stalled, true, 0);
+    assert_eq!(at(&it, 0, |copy| choice.choose(copy, &[2])), Some(5));
+}
+
+#[test]
+fn parent_that_receives_nothing_is_passed_over() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    it.log("/live", 3, 7, 20).live = false;
+    assert!(!at(&it, 0, |copy| choice.may_return_to(copy, 3)));
+    assert_eq!(at(&it, 0, |copy| choice.choose(copy, &IN_TREE)), Some(4));
+}
