@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
 use autoradio_media::{Detected, Detector, FrameKind, LogLimits, MountLog, Splicer};
 use autoradio_system::{
-    Cluster, Encoding, HlsListener, Host, Job, Recording, packets, program, record_time, wait_until,
+    Cluster, Encoding, HlsListener, Host, Job, Link, Recording, packets, program, record_time, wait_until,
 };
 use serde_json::Value;
 
@@ -134,6 +134,52 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
     // A burst has five seconds; the other nodes' logs have more than twelve.
     let (behind, goal) = (Duration::from_secs(oldest_s as u64), Duration::from_secs(11));
     record_time("the first listener of a restarted node starts behind the source", behind, goal);
+}
+
+/// The studio's line stalls first, which must not move the sender. The mount has no fallback, so a slow machine can delay frames
+/// but not drop them.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
+    let (cluster, encoding) = (Cluster::up(3), Encoding::Mp3);
+    let made = cluster.testbed.folder("studio").join("made.mp3");
+    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), encoding.ffmpeg().join(" "));
+    for host in [Host::Node(1), Host::Node(2), Host::Node(3), Host::Client] {
+        cluster.testbed.delay(host, Link { rtt_ms: 150, jitter_ms: 15, loss_percent: 1.0 });
+    }
+    let _sender =
+        send(&cluster, "/live", LOG, &format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display()));
+    origin(&cluster, LOG);
+    let mut listeners: BTreeMap<_, _> =
+        (1..=3).map(|n| (n, listen(&cluster, &format!("at{n}.mp3"), n, "/live"))).collect();
+    let encode_for = |seconds: usize| {
+        let bytes = || std::fs::read(&made).expect("it is made").len();
+        let target = bytes() + seconds * BYTES_PER_S;
+        wait_until("the encoder has made more", LIMIT, || (bytes() >= target).then_some(()));
+    };
+
+    let dead = origin(&cluster, LOG);
+    cluster.testbed.stall(Host::Client, Duration::from_secs(1));
+    encode_for(4);
+    assert_eq!(origin(&cluster, LOG), dead, "the sender stays at its node");
+
+    cluster.testbed.script(&["unplug", &dead.to_string()]);
+    listeners.remove(&dead);
+    let (_, took) = wait_until("another origin", LIMIT, || Some(origin(&cluster, LOG)).filter(|n| *n != dead));
+    println!("on air at another node after {took:?}");
+    encode_for(4);
+    let last = std::fs::read(&made).expect("it is made");
+    let last = &last[last.len() - 1_000..];
+    let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
+    for n in listeners.keys() {
+        let path = cluster.testbed.folder("recordings").join(format!("at{n}.mp3"));
+        let is_heard = || std::fs::read(&path).ok()?.windows(last.len()).rposition(|part| part == last);
+        wait_until("the new origin is heard", LIMIT, is_heard);
+    }
+    assert!(listeners.values_mut().all(Recording::connected), "the listeners stay connected");
+    let recordings: Vec<_> = listeners.into_values().map(|listener| hashes(&listener.finish(encoding))).collect();
+    let (all, lost, repeated) = count(&made, &recordings);
+    assert_eq!((lost, repeated), (0, 0), "of {all} frames");
 }
 
 /// How many seconds old the sound is with which the first listener begins whom the node lets in.
