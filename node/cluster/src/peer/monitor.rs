@@ -113,3 +113,48 @@ impl Monitor {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+        time::timeout,
+    };
+
+    use super::*;
+    use crate::peer::stream::{Monitored, Stream};
+
+    const LAN_TIMEOUT: Duration = Duration::from_millis(20);
+
+    /// A connection that has sent a ping to a peer at this distance, and the peer's end.
+    async fn pinged(round_trip: Duration) -> (Monitored, TcpStream) {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let (client, accepted) = tokio::join!(TcpStream::connect(listener.local_addr().unwrap()), listener.accept());
+        let meter = LinkMeter::default();
+        meter.record_handshake(round_trip, false);
+        let monitor =
+            Monitor::new(Arc::new(meter.into()), KeepAlive { interval: Duration::ZERO, timeout: LAN_TIMEOUT });
+        let mut connection = Monitored { stream: Stream::Plain(client.unwrap()), monitor };
+        connection.write_all(b"ping").await.unwrap();
+        (connection, accepted.unwrap().0)
+    }
+
+    #[tokio::test]
+    async fn an_unanswered_ping_closes_the_connection() {
+        let (mut connection, _peer) = pinged(Duration::ZERO).await;
+        let read = timeout(Duration::from_secs(20), connection.read_u8()).await.unwrap();
+        assert_eq!(read.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_distant_peer_has_longer_to_respond() {
+        let (mut connection, mut peer) = pinged(link::ROUND_TRIP_MAX).await;
+        assert!(timeout(LAN_TIMEOUT * 5, connection.read_u8()).await.is_err(), "it still waits");
+        peer.write_u8(7).await.unwrap();
+        assert_eq!(connection.read_u8().await.unwrap(), 7);
+        assert!(connection.monitor.deadline.is_none());
+    }
+}
