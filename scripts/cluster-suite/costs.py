@@ -15,11 +15,11 @@ MOUNT_MEMORY_MB = 0.43
 
 # Printed by `scripts/bench-cluster growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
-PEER_KBIT_PER_S = 12
+PEER_KBIT_PER_S = 9.7
 PEER_CPU_PERCENT = 0.1
 PEER_MEMORY_MB = 0.3
 # Bytes between nodes per byte of a copy of 128 kbit/s, with headers and acknowledgements.
-COPY_OVERHEAD = 1.15
+COPY_OVERHEAD = 1.06
 
 # Printed by `scripts/bench`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB. HLS takes 1.9 times the CPU.
 LISTENER_CPU_PERCENT = 0.00135

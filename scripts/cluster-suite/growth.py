@@ -9,8 +9,9 @@ from statistics import fmean
 import costs
 from audio import Audio, Reception, bytes_per_s
 from cluster import Cluster, hosts
-from meter import Usage, header, measure, row
+from meter import Usage, measure
 from simulation import KBIT_PER_S, Mount, Work, simulate
+from tables import header, row
 
 # Time for the trees to form, and for new copies to receive their backlog.
 SETTLE_S = 8

@@ -11,6 +11,7 @@ import growth
 import mount_cost
 import off_air
 import sizing
+import tables
 import unequal
 import wide_area
 
@@ -19,12 +20,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="scripts/bench-cluster", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    scenarios = parser.add_subparsers(required=True, metavar="SCENARIO")
+    scenarios = parser.add_subparsers(required=True, dest="scenario", metavar="SCENARIO")
 
     def scenario(run: Callable[[argparse.Namespace], None], summary: str, seconds: int = 0) -> Callable[..., object]:
         name, formatter = run.__name__.replace("_", "-"), argparse.ArgumentDefaultsHelpFormatter
         options = scenarios.add_parser(name, help=summary, description=summary, formatter_class=formatter)
         options.set_defaults(run=run)
+        options.add_argument("--write", action="store_true", help="replace this scenario's tables in docs/")
         if seconds:
             options.add_argument("--seconds", type=float, default=seconds, help="length of each measurement")
         return options.add_argument
@@ -72,11 +74,12 @@ def main() -> None:
     option("--icecast", action="store_true", help="each node runs its Icecast")
     option("--commands", action="store_true", help="also measure radioctl's commands and the HTTP pages")
 
-    option = scenario(sizing.sizing, "the simulated tables of docs/sizing.md; starts no nodes")
-    option("--write", action="store_true", help="replace the tables in docs/sizing.md")
+    scenario(sizing.sizing, "the simulated tables of docs/sizing.md; starts no nodes")
 
     options = parser.parse_args()
     options.run(options)
+    if options.write:
+        tables.write(options.scenario)
 
 
 if __name__ == "__main__":

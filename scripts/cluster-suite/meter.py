@@ -1,4 +1,4 @@
-"""CPU time, memory and traffic of processes, read from /proc, and tables to print them in."""
+"""CPU time, memory and traffic of processes, read from /proc."""
 
 import os
 import time
@@ -47,13 +47,3 @@ def measure_processes(pids: Iterable[int], seconds: float) -> list[Usage]:
 def measure(cluster: Cluster, seconds: float) -> list[Usage]:
     """In the order of the hosts."""
     return measure_processes((process.pid for process in cluster.processes.values()), seconds)
-
-
-def row(*cells: object) -> None:
-    print("|", " | ".join(map(str, cells)), "|")
-
-
-def header(*names: str) -> None:
-    print()
-    row(*names)
-    print("|---" * len(names) + "|")

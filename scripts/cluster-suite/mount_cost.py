@@ -6,7 +6,8 @@ from argparse import Namespace
 import costs
 from audio import FRAME_S, Audio, Reception, bytes_per_s
 from cluster import Cluster, hosts, request, wait_until
-from meter import Usage, header, measure, row
+from meter import Usage, measure
+from tables import header, row
 
 KBIT_PER_S = 32
 WRITE_INTERVALS_S = {"100ms": 0.1, "frame": FRAME_S}

@@ -9,7 +9,8 @@ from pathlib import Path
 
 from audio import Audio
 from cluster import TIMEOUT_S, Cluster, address, hosts, namespace, run
-from meter import cpu_s, header, measure, measure_processes, row
+from meter import cpu_s, measure, measure_processes
+from tables import header, row
 
 KINDS = ["plain", "silence", "chain", "relay", "transcode", "file"]
 COMMANDS = [

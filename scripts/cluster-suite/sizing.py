@@ -2,15 +2,13 @@
 
 import math
 import random
-import re
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
-from pathlib import Path
 
 import costs
 from simulation import KBIT_PER_S, Mount, Outcome, Work, simulate
+from tables import header, row
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/sizing.md"
 AUDIENCES = (1_000, 100_000, 1_000_000)
 MOUNT_COUNTS = (10, 1_000)
 MIN_NODES, MAX_NODES = 3, 50
@@ -109,20 +107,8 @@ def unit_costs() -> Iterator[Iterable[object]]:
     yield "1,000 listeners", *thousand, "", "`scripts/bench`"
 
 
-def markdown(rows: Iterator[Iterable[object]]) -> str:
-    head, *body = ([str(cell) for cell in cells] for cells in rows)
-    lines = [f"| {' | '.join(cells)} |\n" for cells in (head, *body)]
-    return "".join([lines[0], "|---" * len(head) + "|\n", *lines[1:]])
-
-
-def sizing(options: Namespace) -> None:
-    tables = {"direct": sizes(False), "cdn": sizes(True), "fifty-nodes": fifty_nodes(), "costs": unit_costs()}
-    page = PAGE.read_text()
-    for name, rows in tables.items():
-        table = markdown(rows)
-        print(f"{name}\n\n{table}")
-        page, found = re.subn(rf"(<!-- generated: {name} -->\n\n)(\|.*\n)*", rf"\g<1>{table}", page)
-        if found != 1:
-            raise RuntimeError(f"{PAGE} must contain the line '<!-- generated: {name} -->' once")
-    if options.write:
-        PAGE.write_text(page)
+def sizing(_: Namespace) -> None:
+    for rows in (sizes(has_cdn=False), sizes(has_cdn=True), fifty_nodes(), unit_costs()):
+        header(*next(rows))
+        for cells in rows:
+            row(*cells)

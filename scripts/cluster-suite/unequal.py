@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from audio import Audio, Reception
 from cluster import hosts, testbed
-from meter import header, row
+from tables import header, row
 
 MOUNT = "/live.mp3"
 MBIT_PER_S = {1: 100, 2: 100, 3: 10}

@@ -7,7 +7,8 @@ from argparse import Namespace
 
 from audio import FRAME_S, Audio, Listener, Reception, Source
 from cluster import CLIENT, Cluster, hosts, program, seconds_until, testbed, wait_until
-from meter import header, measure, row
+from meter import measure
+from tables import header, row
 
 ELECTION_TIMEOUT_S = 15
 # Time for the nodes to measure a changed round trip.
@@ -134,8 +135,8 @@ def send(options: Namespace) -> None:
         time.sleep(SETTLE_S)
         studios = Studios(cluster, audio, passwords, options.stall)
         time.sleep(2)
-        print(f"Round trip {options.rtt:g} ms, loss {options.loss:g} %, stalls of {options.stall:g} s")
-        header("phase", "listeners", "fewest frames received", "lost", "repeated", "changes of node")
+        link = f"round trip {options.rtt:g} ms, loss {options.loss:g} %, stalls of {options.stall:g} s"
+        header(link, "listeners", "fewest frames received", "lost", "repeated", "changes of node")
         studios.watch("steady", options.seconds)
         for role in options.deaths:
             wait_until("a node leads", lambda: cluster.leader_among(cluster.hosts))
