@@ -18,6 +18,9 @@ use crate::{
 /// The lines of the two tables that are no rows: an empty one and the header each.
 const TABLE_LINES: usize = 4;
 
+/// Problems leave room for this many nodes, and as many mounts.
+const ROWS_MIN: usize = 3;
+
 /// The status. With `rows`, it fits a terminal of that height: each part shows its most important items, and counts the others.
 pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> String {
     let headline = headline(reply, look);
@@ -46,8 +49,8 @@ pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> St
     format!("{headline}{impaired}{survival}{problems}{more_warnings}\n{nodes}{more_nodes}\n{mounts}{more_mounts}")
 }
 
-/// How many items of each part fit into `lines`, given the height of each item. The parts take turns, and each shows at least one.
-/// A part that is cut needs one more line, which says so.
+/// How many items of each part fit into `lines`, given the height of each item. Each part shows at least one. The problems come first,
+/// and the nodes and mounts take turns for the rest. A part that is cut needs one more line, which says so.
 fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
     let height = |part: usize, shown: usize| {
         heights[part][..shown].iter().sum::<usize>() + usize::from(shown < heights[part].len())
@@ -58,9 +61,13 @@ fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
         return all;
     }
     let mut shown = all.map(|count| count.min(1));
+    let mounts = all[2].min(ROWS_MIN);
+    while shown[0] < all[0] && fits([shown[0] + 1, all[1].min(ROWS_MIN), mounts]) {
+        shown[0] += 1;
+    }
     loop {
         let before = shown;
-        for part in 0..3 {
+        for part in [1, 2] {
             let mut more = shown;
             more[part] = all[part].min(shown[part] + 1);
             if fits(more) {

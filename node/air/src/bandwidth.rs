@@ -63,9 +63,9 @@ impl Bandwidth {
         self.0.limit.is_scarce(self.ledger().needed_bytes_per_s())
     }
 
-    /// Counts a request for an HLS segment of this size.
-    pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, bytes: usize) {
-        self.ledger().add_fetch(mount, segment, bytes as u64 / SEGMENT_S, self.now_ms());
+    /// Counts a client group's request for an HLS segment of this size.
+    pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, group: u64, bytes: usize) {
+        self.ledger().add_fetch(mount, (segment, group), bytes as u64 / SEGMENT_S, self.now_ms());
     }
 
     /// Updates the need with the bit rates of this node's `mounts`, the local Icecast's listeners, and the rate at which audio is sent

@@ -37,7 +37,7 @@ pub enum Unfit {
     #[error("it has as many listeners as --max-clients allows")]
     ClientsFull,
     /// At its bound of bandwidth.
-    #[error("it sends as much as --bwlimit allows")]
+    #[error("its listeners need as much bandwidth as --bwlimit allows")]
     BandwidthFull,
 }
 

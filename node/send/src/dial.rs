@@ -4,7 +4,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -57,6 +57,8 @@ pub(crate) struct Dialer {
     pub(crate) options: Arc<Options>,
     id: u64,
     turn: Arc<AtomicU64>,
+    /// Whether a dial must end after the request that is in flight.
+    is_outdated: Arc<AtomicBool>,
     /// Sent with each request.
     pub(crate) sender_options: SenderOptions,
     /// Of the last connection.
@@ -66,12 +68,23 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(crate) fn new(options: Arc<Options>) -> Self {
         let (sender_options, round_trip) = Default::default();
-        Self { options, id: fastrand::u64(..), turn: Arc::default(), sender_options, round_trip }
+        Self {
+            options,
+            id: fastrand::u64(..),
+            turn: Arc::default(),
+            is_outdated: Arc::default(),
+            sender_options,
+            round_trip,
+        }
     }
 
     /// How many nodes have been asked to take the stream.
     pub(crate) fn requests(&self) -> u64 {
         self.turn.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_outdated(&self, is_outdated: bool) {
+        self.is_outdated.store(is_outdated, Ordering::Relaxed);
     }
 
     /// Asks each node that responds, one after the other, because a request claims the mount.
@@ -98,6 +111,9 @@ impl Dialer {
                 Err(_) => Failure::Busy(format!("{host}: no response within {} s", limit.as_secs())),
             };
             worst = worst.into_iter().chain([failure]).max_by_key(Failure::rank);
+            if self.is_outdated.load(Ordering::Relaxed) {
+                break;
+            }
         }
         Err(worst.unwrap_or_else(|| Failure::Nobody(probes.problem.unwrap_or_else(|| "no node has an address".into()))))
     }

@@ -224,6 +224,7 @@ impl Sending {
         if is_outdated && self.dialer.requests() == self.requests_before {
             self.dialing = None;
         }
+        self.dialer.set_outdated(is_outdated && self.dialing.is_some());
         if is_well || !has_news || self.dialing.is_some() || Instant::now() < self.next_dial {
             return;
         }

@@ -17,6 +17,8 @@ const ADMISSION: Duration = Duration::from_secs(7);
 /// The time in which a node passes a frame on to the others.
 const SETTLE: Duration = Duration::from_millis(300);
 const CLOSE: Duration = Duration::from_secs(1);
+/// The longest round trip that delays a failover. It is measured once, perhaps while the uplink had seconds of queue.
+const FAILOVER_ROUND_TRIP_MAX: Duration = Duration::from_millis(600);
 
 /// The measured round trip to a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +27,7 @@ pub(crate) struct RoundTrip(pub(crate) Duration);
 impl RoundTrip {
     /// After this time without a report, the nodes are probed. TCP repairs one lost packet within it.
     pub(crate) fn silent_after(self) -> Duration {
-        SILENT + self.0
+        SILENT + self.0.min(FAILOVER_ROUND_TRIP_MAX)
     }
 
     /// A node that has reported no majority for this long is left for one that has a majority.
@@ -35,7 +37,7 @@ impl RoundTrip {
 
     /// How long a preferred node is waited for after `other` has responded. A probe takes two round trips.
     pub(crate) fn wait_after(self, other: Self) -> Duration {
-        PREFERENCE + self.0.saturating_sub(other.0) * 2
+        PREFERENCE + self.0.min(FAILOVER_ROUND_TRIP_MAX).saturating_sub(other.0) * 2
     }
 
     /// For connecting, TLS and one request.

@@ -87,7 +87,7 @@ pub(super) async fn serve(
     }
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         // Before the write, which takes long on a link that is nearly full.
-        ctx.bandwidth.count_fetch(&mount, segment, body.len());
+        ctx.bandwidth.count_fetch(&mount, segment, household, body.len());
         ctx.hls.end_arrival(&mount, household);
     }
     let _at_work = request.guest.work();
@@ -123,6 +123,10 @@ async fn admit(
         return Err(refuse.into());
     }
     let offer = Offer::new(ctx, request.from.ip(), &ctx.raft.with_catalog(|catalog| sound_of(catalog, mount)));
+    // A redirect would tie a player that is already listening to one node, and so cost it its failover.
+    if offer.room() == Room::Reserve && is_counted(ctx, mount, household).await {
+        return Ok(Some(offer.accept_counted()?));
+    }
     // Some players request the first URL again for each playlist. The seed sends them to the same node each time.
     offer.check_redirect(front, request, mount, household)?;
     if offer.room() > Room::Reserve && is_counted(ctx, mount, household).await {

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_policy::{
+    fitness::is_prompt,
     response_heads::Refuse,
     takeover::{
         Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute,
@@ -149,9 +150,14 @@ async fn record(
     }
     let epoch = claims.epochs.next(ctx, live).await;
     let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
+    // The election after a leader's death may take long, if the election timeout is configured so.
+    let is_leader_overdue = || {
+        let view = ctx.view.now();
+        view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !is_prompt(&view, leader))
+    };
     let stored = tokio::select! {
         biased;
-        () = until_informed(raft, || !raft.has_majority() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
+        () = until_informed(raft, || !raft.has_majority() || is_leader_overdue() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
         stored = store(raft, mount, &origin, replaces) => stored,
     };
     match stored {

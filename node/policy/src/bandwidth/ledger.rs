@@ -8,6 +8,9 @@ use super::{listener_bytes_per_s, with_overhead};
 
 /// How long the fetches of a segment count after the first one. A segment is listed for 24 s, and new players start at an old one.
 const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
+/// Fetches of one segment that count for one client group. Equal players behind one address are one group, but so is a client that
+/// repeats a request, which must not fill the node.
+const FETCHES_PER_GROUP_MAX: u8 = 4;
 /// What an HLS player needs beside its segments: two connections with their headers, and a playlist, every six seconds.
 const HLS_REQUEST_BYTES_PER_S: u64 = 500;
 /// Bursts may fill the link for this long. A crowd's bursts would fill it for many seconds, in which listeners run dry and
@@ -32,9 +35,11 @@ struct Demand {
     segments: BTreeMap<u64, Fetches>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Fetches {
     first_ms: u64,
+    /// How many were counted for each client group.
+    counted: BTreeMap<u64, u8>,
     bytes_per_s: u64,
 }
 
@@ -84,10 +89,16 @@ impl Ledger {
         fits
     }
 
-    /// Counts a fetch of an HLS segment that has `bytes_per_s` for each second that it plays.
-    pub fn add_fetch(&mut self, mount: &MountName, segment: u64, bytes_per_s: u64, now_ms: u64) {
+    /// Counts a client group's fetch of an HLS segment that has `bytes_per_s` for each second that it plays.
+    pub fn add_fetch(&mut self, mount: &MountName, (segment, group): (u64, u64), bytes_per_s: u64, now_ms: u64) {
         self.change(mount, |demand| {
-            let fetches = demand.segments.entry(segment).or_insert(Fetches { first_ms: now_ms, bytes_per_s: 0 });
+            let fetches =
+                demand.segments.entry(segment).or_insert_with(|| Fetches { first_ms: now_ms, ..Fetches::default() });
+            let counted = fetches.counted.entry(group).or_default();
+            if *counted == FETCHES_PER_GROUP_MAX {
+                return;
+            }
+            *counted += 1;
             fetches.bytes_per_s =
                 fetches.bytes_per_s.saturating_add(with_overhead(bytes_per_s) + HLS_REQUEST_BYTES_PER_S);
         });

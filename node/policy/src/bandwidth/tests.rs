@@ -44,11 +44,19 @@ fn bursts_get_only_the_bandwidth_that_nobody_needs() {
 fn an_hls_player_counts_once_however_many_segments_it_fetches() {
     let (mut ledger, a) = (Ledger::default(), name("/a"));
     for segment in [5, 6, 7, 5, 6, 7] {
-        ledger.add_fetch(&a, segment, 16_000, 0);
+        ledger.add_fetch(&a, (segment, 1), 16_000, 0);
     }
-    ledger.add_fetch(&a, 8, 16_000, 6_000);
+    ledger.add_fetch(&a, (8, 1), 16_000, 6_000);
     let players = [1_000, 30_000, 36_000].map(|now_ms| ledger.refresh(|_| 0, 0, now_ms) / ONE);
     assert_eq!(players, [2, 1, 0]);
+}
+
+#[test]
+fn client_that_repeats_a_request_counts_as_few_players() {
+    let (mut ledger, a) = (Ledger::default(), name("/a"));
+    (0..1_000).for_each(|_| ledger.add_fetch(&a, (5, 1), 16_000, 0));
+    (2..=4).for_each(|group| ledger.add_fetch(&a, (5, group), 16_000, 0));
+    assert_eq!(ledger.needed_bytes_per_s() / ONE, 7);
 }
 
 #[test]
