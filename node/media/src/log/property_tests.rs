@@ -50,10 +50,10 @@ fn limits() -> impl Strategy<Value = LogLimits> {
 }
 
 fn same(a: &MountLog, b: &MountLog) -> Result<(), TestCaseError> {
-    prop_assert_eq!(&a.frames, &b.frames);
+    prop_assert!(a.frames().eq(b.frames()));
     prop_assert_eq!((a.newest(), a.bytes, a.timed_us()), (b.newest(), b.bytes, b.timed_us()));
     prop_assert_eq!(a.bitrate_bits_per_s(), b.bitrate_bits_per_s());
-    for frame in &a.frames {
+    for frame in a.frames() {
         prop_assert_eq!(a.header_for(frame.position), b.header_for(frame.position));
     }
     for burst_us in [0, 10_000, 100_000, 10_000_000] {
@@ -97,7 +97,7 @@ proptest! {
             prop_assert_eq!(follower.append(frame.clone()), Ok(()));
             prop_assert_eq!(follower.header_for(frame.position), origin.header_for(frame.position));
         }
-        prop_assert!(follower.frames().eq(suffix));
+        prop_assert!(follower.frames().eq(suffix.clone()));
         for frame in &suffix {
             prop_assert_eq!(follower.after(Some(frame.position), 500), origin.after(Some(frame.position), 500));
         }
