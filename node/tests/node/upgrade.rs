@@ -105,7 +105,12 @@ impl Listener {
                     self.heard.extend(sound);
                 }
             }
-            assert!(self.expected.starts_with(&self.heard), "other bytes before {}", self.heard.len());
+            if !self.expected.starts_with(&self.heard) {
+                let at =
+                    self.heard.iter().zip(&self.expected).take_while(|(heard, expected)| heard == expected).count();
+                let next = self.heard[at..].iter().take(8).copied().collect::<Vec<_>>();
+                panic!("at byte {at} from {:?}: {}", self.stream.peer_addr(), next.escape_ascii());
+            }
         }
     }
 }

@@ -114,8 +114,11 @@ impl LiveMount {
     pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
         let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
         let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
-        if deficit <= DRY_MARGIN + buffer.frame || self.playout_time() >= since + BACKLOG_TIMEOUT {
-            let keep_us = micros(buffer.most.saturating_sub(deficit)).unsigned_abs();
+        let has_arrived = deficit <= DRY_MARGIN + buffer.frame;
+        if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
+            // If the upstream has nothing more, the deficit is the source's own, and no backlog will fill the buffer.
+            let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
+            let keep_us = micros(buffer.most.saturating_sub(to_come)).unsigned_abs();
             for way in [Way::AsSent, Way::OneChain].into_iter().filter(|way| self.line(*way).listeners() > 0) {
                 self.with_chunks(way, |chunks, log| chunks.skip_to_last(log, keep_us));
             }
