@@ -79,6 +79,8 @@ pub(super) struct Pass<'a> {
     now_ms: u64,
     subscriptions: &'a mut Subscriptions,
     topology: OnceCell<Topology<'a>>,
+    /// Whether any claim has changed since the last round.
+    pub(super) claims_changed: bool,
     /// Whether a follower is waiting to retry an upstream that has just failed.
     pub(super) must_retry: bool,
     /// By upstream, the worst lag that a review has found.
@@ -92,7 +94,16 @@ impl<'a> Pass<'a> {
         now_ms: u64,
         subscriptions: &'a mut Subscriptions,
     ) -> Self {
-        Self { ctx, view, now_ms, subscriptions, topology: OnceCell::new(), must_retry: false, lag_ms: BTreeMap::new() }
+        Self {
+            ctx,
+            view,
+            now_ms,
+            subscriptions,
+            topology: OnceCell::new(),
+            claims_changed: false,
+            must_retry: false,
+            lag_ms: BTreeMap::new(),
+        }
     }
 
     fn topology(&self) -> &Topology<'a> {
@@ -109,6 +120,8 @@ pub(super) struct Follower {
     subscription: Option<Subscription>,
     /// The claim by which the upstream was chosen.
     claim: Option<Claim>,
+    /// Whether a newer claim is being passed over. See [`will_be_contested`].
+    is_contested: bool,
     /// The parent in the tree, as last computed. `None` without a living origin.
     parent: Option<NodeId>,
     /// The end of the log, if that was old and unused when copying began. No listener is in the middle of it.
@@ -143,6 +156,7 @@ impl Follower {
             choice,
             subscription: None,
             claim: None,
+            is_contested: false,
             parent: None,
             stale_end,
             failed_ms: None,
@@ -175,12 +189,23 @@ impl Follower {
     /// Changes the subscription if there is a reason. A review also looks for a better parent or connection.
     pub(super) fn steer(&mut self, pass: &mut Pass<'_>, is_review: bool) {
         let live = self.live.clone();
+        // Nearly every call ends here.
+        let is_settled =
+            self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
+        if is_settled
+            && !is_review
+            && !pass.claims_changed
+            && live.silent_for().is_some_and(|silent| silent < SILENCE_MIN)
+        {
+            return;
+        }
         let newest = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
         let copy = CopyState { view: pass.view, mount: live.name(), newest, now_ms: pass.now_ms };
         let claim = pass.view.catalog.origins.get(live.name());
         let is_new = claim.map(|it| it.epoch) != self.claim.as_ref().map(|it| it.epoch);
         let is_contested =
             is_new && self.claim.as_ref().zip(claim).is_some_and(|(old, new)| will_be_contested(&live, old, new));
+        self.is_contested = is_contested;
         if is_new && !is_contested {
             claim.into_iter().for_each(|claim| self.choice.forgive(claim.origin.node));
             self.claim = claim.cloned();

@@ -40,6 +40,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
     let (began, mut reviews, mut poll_at) = (Instant::now(), interval(REVIEW_EVERY), None);
     reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
     views.mark_changed();
+    let mut claims = ctx.view.now().catalog.origins.clone();
     loop {
         let mut is_review = false;
         tokio::select! {
@@ -62,6 +63,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         }
         let view = ctx.view.now();
         let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
+        pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
         followers.values_mut().for_each(|follower| follower.steer(&mut pass, is_review));
         let wait = if pass.must_retry { RETRY_EVERY } else { POLL_EVERY };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);

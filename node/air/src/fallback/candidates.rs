@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::{Catalog, Fallback, FileName, Mount, MountName};
+use autoradio_machine::{Catalog, Claim, Fallback, FileName, Mount, MountName, SharedMap};
 use autoradio_policy::fallback::is_programme;
 
 use crate::mount_index::{Dependents, Mounts, changes};
@@ -12,6 +12,10 @@ use crate::mount_index::{Dependents, Mounts, changes};
 pub(super) struct Candidates {
     mounts: Mounts,
     by_fallback_mount: Dependents,
+    with_fallback: BTreeSet<MountName>,
+    /// The claims at the last poll, and the mounts that they put in use.
+    claims: SharedMap<MountName, Claim>,
+    by_claims: BTreeSet<MountName>,
     with_files: BTreeSet<MountName>,
     /// The part of `with_files` for which a file has been transcoded.
     with_rendition: BTreeSet<MountName>,
@@ -36,14 +40,22 @@ impl Candidates {
                 self.with_files.remove(change.name);
                 self.with_rendition.remove(change.name);
             }
+            if change.new.is_some_and(|mount| !mount.fallback.is_empty()) {
+                self.with_fallback.insert(change.name.clone());
+            } else {
+                self.with_fallback.remove(change.name);
+            }
             due.insert(change.name.clone());
         }
-        self.mounts = catalog.mounts.clone();
-        let has_fallback = |name: &&MountName| self.mounts.get(*name).is_some_and(|mount| !mount.fallback.is_empty());
-        let with_programme = catalog.origins.iter().filter(|(_, claim)| is_programme(claim));
-        let mut in_use: BTreeSet<MountName> =
-            catalog.origins.keys().chain(logs).filter(has_fallback).cloned().collect();
-        in_use.extend(with_programme.flat_map(|(name, _)| self.by_fallback_mount.of(name)).cloned());
+        let has_fallback = |name: &&MountName| self.with_fallback.contains(*name);
+        if !self.mounts.ptr_eq(&catalog.mounts) || !self.claims.ptr_eq(&catalog.origins) {
+            (self.mounts, self.claims) = (catalog.mounts.clone(), catalog.origins.clone());
+            let with_programme = catalog.origins.iter().filter(|(_, claim)| is_programme(claim));
+            let dependents = with_programme.flat_map(|(name, _)| self.by_fallback_mount.of(name));
+            self.by_claims = catalog.origins.keys().filter(has_fallback).chain(dependents).cloned().collect();
+        }
+        let mut in_use = self.by_claims.clone();
+        in_use.extend(logs.filter(has_fallback).cloned());
         in_use.extend(self.with_rendition.iter().cloned());
         due.extend(in_use.iter().cloned());
         self.in_use = in_use;

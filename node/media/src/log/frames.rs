@@ -8,7 +8,7 @@ use std::{
     ops::{Bound, RangeBounds},
 };
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Frame, FrameKind, Position};
@@ -17,6 +17,8 @@ use crate::{Frame, FrameKind, Position};
 const BLOCK_FRAMES_MAX: usize = 48;
 /// Bytes in a block of several frames. A frame's offset must fit in 16 bits.
 const BLOCK_BYTES_MAX: usize = 16 * 1024;
+/// Small unpacked frames share allocations of this size. One for each was a fifth of the CPU time of a mount.
+const SHARED_BYTES: usize = 2 * 1024;
 
 /// Frames in order of position. They are serialized as a plain sequence.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +29,8 @@ pub(super) struct Frames {
     /// The frames after the last block. They have consecutive positions.
     unpacked: Vec<Frame>,
     unpacked_bytes: usize,
+    /// What is left of the allocation that the last small frame went into.
+    room: BytesMut,
     len: usize,
 }
 
@@ -49,8 +53,8 @@ impl Block {
     fn of(frames: &[Frame], bytes: usize) -> Option<Self> {
         let mut offset = 0;
         let slot = |frame: &Frame| {
-            let start = std::mem::replace(&mut offset, 0);
-            offset = start + frame.data.len();
+            let start = offset;
+            offset += frame.data.len();
             Slot { duration_us: frame.duration_us, offset: u16::try_from(start).unwrap_or(u16::MAX), kind: frame.kind }
         };
         let slots = frames.iter().map(slot).collect();
@@ -103,8 +107,20 @@ impl Frames {
             self.pack();
         }
         self.unpacked_bytes += frame.data.len();
-        self.unpacked.push(Frame { data: Bytes::copy_from_slice(&frame.data), ..*frame });
+        let data = self.copy(&frame.data);
+        self.unpacked.push(Frame { data, ..*frame });
         self.len += 1;
+    }
+
+    fn copy(&mut self, data: &[u8]) -> Bytes {
+        if data.len() > SHARED_BYTES / 2 {
+            return Bytes::copy_from_slice(data);
+        }
+        if self.room.capacity() < data.len() {
+            self.room = BytesMut::with_capacity(SHARED_BYTES);
+        }
+        self.room.extend_from_slice(data);
+        self.room.split().freeze()
     }
 
     fn pack(&mut self) {
