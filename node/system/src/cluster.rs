@@ -41,7 +41,8 @@ impl Cluster {
         let mut cluster = Self::idle(hosts, options);
         cluster.found();
         (2..=hosts).for_each(|n| cluster.join(n));
-        cluster.wait_voters(1, hosts);
+        // Further nodes do not vote.
+        cluster.wait_voters(1, hosts.min(5));
         cluster
     }
 

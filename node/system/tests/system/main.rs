@@ -28,5 +28,6 @@ mod snapshots;
 mod testbed;
 mod transcoding;
 mod transcoding_continuity;
+mod tree;
 mod trust;
 mod versions;
