@@ -29,6 +29,7 @@ fn name(n: u64) -> MountName {
 fn log(n: u64, seq: u64) -> MountLoad {
     MountLoad {
         has_waiting_source: false,
+        is_leftover: false,
         epoch: 1_000 + n,
         seq,
         live: true,
