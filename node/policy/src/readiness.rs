@@ -29,7 +29,8 @@ pub fn catch_up(
     for_ms: u64,
     is_current: impl Fn(&MountName) -> bool,
 ) -> CatchUp {
-    let (spread, awaits_reports) = (Spread::once_ready(view), for_ms < REPORT_TIMEOUT_MS);
+    let spread = Spread::once_ready(view);
+    let awaits_reports = for_ms < REPORT_TIMEOUT_MS && !catalog.members.keys().all(|node| is_alive(view, *node));
     let is_on_air = |mount: &MountName, origin| match view.loads.get(&origin).filter(|_| is_alive(view, origin)) {
         Some(heard) => heard.load.mounts.get(mount).is_some_and(|log| log.live),
         None => awaits_reports,
@@ -60,6 +61,8 @@ mod tests {
     #[test]
     fn node_is_behind_until_it_has_every_live_mount_that_it_follows() {
         let mut it = Example::nodes(3);
+        assert_eq!(judge(&it, 0, false), CatchUp::Done, "a mount that begins later does not make it unready");
+        it.heard(3).age_ms = 60_000;
         assert_eq!(judge(&it, 0, false), CatchUp::Provisional);
         it.on_air("/a", 2, 7, 100, &[2, 3]);
         assert_eq!([false, true].map(|is_current| judge(&it, 5_000, is_current)), [CatchUp::Behind, CatchUp::Done]);
