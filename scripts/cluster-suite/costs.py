@@ -4,22 +4,22 @@ After changing one, run `scripts/bench-cluster sizing --write`.
 """
 
 # Printed by `scripts/bench-cluster single`, in the row without a source.
-IDLE_CPU_PERCENT = 0.9
-IDLE_MEMORY_MB = 35
+IDLE_CPU_PERCENT = 1.2
+IDLE_MEMORY_MB = 34
 
 # Printed by `scripts/bench-cluster mounts`, below its table.
 # A stream is a mount that a node receives, or a copy that it sends to another node.
-STREAM_CPU_PERCENT = 0.021
+STREAM_CPU_PERCENT = 0.024
 # What a mount of 32 kbit/s takes on each node that holds it.
-MOUNT_MEMORY_MB = 0.43
+MOUNT_MEMORY_MB = 0.28
 
 # Printed by `scripts/bench-cluster growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
-PEER_KBIT_PER_S = 9.7
-PEER_CPU_PERCENT = 0.1
-PEER_MEMORY_MB = 0.3
+PEER_KBIT_PER_S = 7.8
+PEER_CPU_PERCENT = 0.046
+PEER_MEMORY_MB = 0.17
 # Bytes between nodes per byte of a copy of 128 kbit/s, with headers and acknowledgements.
-COPY_OVERHEAD = 1.06
+COPY_OVERHEAD = 1.2
 
 # Printed by `scripts/bench`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB. HLS takes 1.9 times the CPU.
 LISTENER_CPU_PERCENT = 0.00135
