@@ -1,4 +1,4 @@
-//! The command line.
+//! Command-line definition. The doc comments on the clap types are the help text.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -14,110 +14,114 @@ use crate::{
     send::{self, SendArgs},
 };
 
-/// What the settings are that all nodes share.
+/// Summary of the cluster settings, appended to the help of `cluster set`.
 const SHARED: &str = "\
 Settings:
-  domain            served in DNS and named in URLs; none: no DNS
-  nameservers       names of nodes, or full ones, for the zone's NS records
-  dns-ttl           how long resolvers keep addresses, those of dead nodes too
-  dns-ns-ttl        how long resolvers keep NS records
-  dns-negative-ttl  how long resolvers keep that there is no such name
-  hold              how long listeners wait for a source that went
-  acme-email        with it, certificates for HTTPS are ordered; it agrees to the CA's terms
-  acme-directory    the CA that they are ordered from
-  hsts              how long browsers are to insist on HTTPS; 0: not at all
+  domain            domain served in DNS and used in URLs; DNS is off without one
+  nameservers       node names or full host names for the zone's NS records
+  dns-ttl           how long resolvers cache addresses, including those of dead nodes
+  dns-ns-ttl        how long resolvers cache NS records
+  dns-negative-ttl  how long resolvers cache that a name does not exist
+  hold              how long listeners stay connected after the source is lost
+  acme-email        enables automatic HTTPS certificates; setting it accepts the CA's terms
+  acme-directory    ACME directory URL of the CA that issues the certificates
+  hsts              how long browsers must use only HTTPS; 0 disables HSTS
   lb-policy         how listeners are spread over the nodes
-  autopilot         whether dead voters are replaced, and their number is kept odd
+  autopilot         whether to replace dead voters and keep the number of voters odd
   sources-need-majority
                     whether a node without a majority rejects new sources";
 
-/// Administers an autoradio cluster, by any of its nodes.
+/// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]
 #[command(name = "radioctl", version, after_help = exit::HELP, max_term_width = 100)]
 pub(crate) struct Args {
-    /// The daemon's socket [env: AUTORADIO_ADMIN_SOCKET] [default: /run/autoradio/admin.sock]
-    // The environment is read elsewhere: clap would take a variable and an option for a conflict.
+    /// Path of the local daemon's admin socket [env: AUTORADIO_ADMIN_SOCKET] [default: /run/autoradio/admin.sock]
+    // `Target::choose` reads the variable, because clap would report it as conflicting with `--server`.
     #[arg(long, global = true, help_heading = "Global options", value_name = "PATH", conflicts_with = "server")]
     pub(crate) socket: Option<PathBuf>,
-    /// A node's client port instead, 2379 unless told; several, by commas, are tried in order; https:// for TLS, which a
-    /// known CA implies [env: AUTORADIO_SERVER]
+    /// Connect to a node's client port (default 2379) instead of the socket. A comma-separated list is tried in order.
+    /// TLS is used with https:// or when a CA is configured [env: AUTORADIO_SERVER]
     #[arg(long, global = true, help_heading = "Global options", value_name = "HOST[:PORT]")]
     pub(crate) server: Option<String>,
     #[command(flatten)]
     pub(crate) tls: TlsArgs,
     #[command(flatten)]
     pub(crate) login: LoginArgs,
-    /// Tables for people, JSON for programs
+    /// Output format
     #[arg(short, long, global = true, help_heading = "Global options", value_enum, default_value_t)]
     pub(crate) output: Output,
-    /// The longest to wait for an answer
+    /// How long to wait for a response
     #[arg(long, global = true, help_heading = "Global options", value_name = "TIME", default_value = "10s", value_parser = duration::parse_limit)]
     pub(crate) timeout: Duration,
-    /// What to do.
+    /// The subcommand to run.
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// Files of TLS to a server.
+/// TLS options for connections made with `--server`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct TlsArgs {
-    /// The CA of the server's certificate [env: AUTORADIO_CACERT] [default: /etc/autoradio/etcd_ca.pem, if there]
+    /// CA certificate used to verify the server [env: AUTORADIO_CACERT] [default: /etc/autoradio/etcd_ca.pem, if it
+    /// exists]
     #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
     pub(crate) cacert: Option<PathBuf>,
-    /// The certificate to present [env: AUTORADIO_CERT] [default: /etc/autoradio/etcd_client.pem, if there]
+    /// Client certificate [env: AUTORADIO_CERT] [default: /etc/autoradio/etcd_client.pem, if it exists]
     #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
     pub(crate) cert: Option<PathBuf>,
-    /// Its key [env: AUTORADIO_KEY] [default: /etc/autoradio/etcd_client.key, if there]
+    /// Private key of the client certificate [env: AUTORADIO_KEY] [default: /etc/autoradio/etcd_client.key, if it
+    /// exists]
     #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
 }
 
-/// Who asks, where a server wants to know.
+/// Credentials for a cluster that has authentication enabled.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct LoginArgs {
-    /// Your user, with --server; the password is asked for, or read from AUTORADIO_PASSWORD [env: AUTORADIO_USER]
+    /// User to log in as with --server. The password comes from --password-file, AUTORADIO_PASSWORD or a prompt [env:
+    /// AUTORADIO_USER]
     #[arg(long, global = true, help_heading = "Global options", value_name = "NAME", conflicts_with = "socket")]
     pub(crate) user: Option<String>,
-    /// A file with its password
+    /// Read the password from the first line of this file
     #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
 }
 
-/// How results are written.
+/// Output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Output {
-    /// For people.
+    /// Human-readable text
     #[default]
     Table,
-    /// For programs.
+    /// JSON for scripts
     Json,
 }
 
-/// What to do.
+/// The top-level subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show what runs, what is on air, and what the cluster can survive
+    /// Show the cluster's health, nodes and mounts
     Status {
-        /// Show it again every 2 seconds
+        /// Refresh every 2 seconds
         #[arg(short, long)]
         watch: bool,
-        /// Show all problems, nodes and mounts, also if they do not fit the terminal. A pipe and JSON always get all
+        /// Show all problems, nodes and mounts, even if they do not fit the terminal. Piped and JSON output are always
+        /// complete
         #[arg(short, long)]
         all: bool,
     },
     #[command(flatten)]
     Ops(OpsCommand),
-    /// Make a mount; prints its user and password, this once
+    /// Create a mount and print its credentials (the password is shown only once)
     CreateMount {
         /// The mount's path, such as /live.mp3
         name: String,
-        /// The user that the encoder gives
+        /// User name that the encoder logs in with
         #[arg(long, default_value = "source")]
         username: String,
         #[command(flatten)]
         settings: Settings,
     },
-    /// Make a mount of another one, in another codec
+    /// Create a mount that re-encodes another mount
     #[command(
         after_help = "Example: radioctl create-transcoding-mount /live.mp3 --source /live.ogg --codec mp3 --bitrate 64"
     )]
@@ -129,7 +133,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         settings: Settings,
     },
-    /// Encode a transcoding mount in another way: what is not given is at its default then
+    /// Replace a transcoding mount's encoding options; omitted options return to their defaults
     EditTranscodingMount {
         /// The mount's path
         name: String,
@@ -139,109 +143,109 @@ pub(crate) enum Command {
     /// List all mounts
     #[command(visible_alias = "list")]
     ListMounts,
-    /// Show a mount, its settings and where it is heard
+    /// Show a mount's state, settings and URLs
     ShowMount {
         /// The mount's path
         name: String,
     },
-    /// Change a mount's settings: only those given
+    /// Change a mount's settings; omitted settings keep their values
     EditMount {
         /// The mount's path
         name: String,
-        /// The user that the encoder gives
+        /// User name that the encoder logs in with
         #[arg(long)]
         username: Option<String>,
         #[command(flatten)]
         settings: Settings,
-        /// A setting to go back to its default; repeatable
+        /// Reset a setting to its default (can be repeated)
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = SETTINGS)]
         clear: Vec<String>,
     },
-    /// Delete a mount; its source is cut off
+    /// Delete a mount and disconnect its source
     DeleteMount {
         /// The mount's path
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Make a new password for a mount; prints it, this once
+    /// Generate a new password for a mount (shown only once)
     ResetPassword {
         /// The mount's path
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Send to a mount, and go on at another node without a loss when one dies
+    /// Stream to a mount, switching nodes without losing audio if one fails
     #[command(after_help = send::HELP)]
     Send(SendArgs),
-    /// Who may send to a mount besides its own user, with a password of his own
+    /// Manage DJs, who stream to a mount with their own passwords
     Dj {
         #[command(subcommand)]
         command: DjCommand,
     },
-    /// The source that is on air
+    /// Switch or disconnect a mount's source
     Source {
         #[command(subcommand)]
         command: SourceCommand,
     },
     #[command(flatten)]
     File(FileCommand),
-    /// Where listeners are sent
+    /// Inspect how listeners are assigned to nodes
     Route {
         #[command(subcommand)]
         command: RouteCommand,
     },
-    /// Send no new listeners or sources to a node
+    /// Stop sending new listeners and sources to a node
     Drain {
         /// The node's name or id
         node: String,
-        /// Wait until its listeners have gone, at most so long, such as 30m
+        /// Wait up to this long, such as 30m, for the node's listeners to leave
         #[arg(long, value_name = "TIME", value_parser = duration::parse_limit)]
         wait: Option<Duration>,
     },
-    /// Let a drained node take listeners and sources again
+    /// Let a drained node accept listeners and sources again
     Undrain {
         /// The node's name or id
         node: String,
     },
-    /// List, remove, leave: who is a member
+    /// List and remove cluster members
     #[command(subcommand)]
     Node(NodeCommand),
     /// Write a backup of the cluster's state to standard output
     Backup,
-    /// Make a new cluster of a backup, at a node that is part of none
+    /// Create a new cluster from a backup; run this on a node that is not in a cluster
     Restore {
-        /// The backup, or - for standard input
+        /// The backup file, or - for standard input
         file: PathBuf,
     },
-    /// When all else fails
+    /// Recover a cluster that has permanently lost its majority
     #[command(subcommand)]
     Raft(RaftCommand),
-    /// Make, list and revoke tokens that let nodes join
+    /// Manage the tokens that let new nodes join
     Token {
         #[command(subcommand)]
         command: TokenCommand,
     },
-    /// What concerns the cluster as a whole
+    /// Manage cluster-wide settings and TLS between nodes
     Cluster {
         #[command(subcommand)]
         command: ClusterCommand,
     },
-    /// Users with a role: owner, operator of the mounts below a prefix, or viewer
+    /// Manage users and their roles (owner, operator or viewer)
     User {
         #[command(subcommand)]
         command: UserCommand,
     },
-    /// Whether clients on port 2379 must say who they are
+    /// Turn authentication on the client port (2379) on or off
     Auth {
         #[command(subcommand)]
         command: AuthCommand,
     },
-    /// Show who changed what, from where and when, the newest first
+    /// Show the audit log of configuration changes, newest first
     Audit {
-        /// So many entries; 0 for all that are kept
+        /// Number of entries to show; 0 shows all stored entries
         #[arg(short, long, value_name = "NUMBER", default_value_t = 20)]
         number: u32,
     },
@@ -249,90 +253,90 @@ pub(crate) enum Command {
     Version,
 }
 
-/// What to ask of routes.
+/// Subcommands of `route`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RouteCommand {
-    /// Show each node's score for a listener of a mount, and how many are sent there
+    /// Show each node's score and share of new listeners for a mount and client address
     #[command(after_help = "Example: radioctl route explain 203.0.113.9 /live.ogg")]
     Explain {
-        /// The listener's address
+        /// The listener's IP address
         ip: std::net::IpAddr,
         /// The mount's path
         mount: String,
     },
 }
 
-/// What to do with tokens.
+/// Subcommands of `token`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a join token: it lets one node in, once; prints it, this once
+    /// Create a single-use join token (shown only once)
     Create {
-        /// How long it is valid, up to 7d
+        /// How long the token is valid, up to 7d
         #[arg(long, value_name = "TIME", default_value = "60m", value_parser = duration::parse_limit)]
         ttl: Duration,
-        /// What the node becomes: a learner carries listeners and never votes
+        /// Role of the new node; a learner serves listeners but never votes
         #[arg(long, value_enum, default_value_t)]
         role: Role,
     },
-    /// List tokens, and what became of them
+    /// List join tokens and their states
     List,
-    /// Make a token invalid
+    /// Revoke a join token
     Revoke {
-        /// Its number, as listed
+        /// The token's id, as shown by token list
         id: String,
     },
 }
 
-/// What a node becomes.
+/// Raft role of a node that joins with a token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Role {
-    /// A voter, where there are fewer than five.
+    /// Votes if the cluster has fewer than five voters
     #[default]
     Voter,
-    /// A learner for good.
+    /// Never votes
     Learner,
 }
 
-/// What to do with the cluster.
+/// Subcommands of `cluster`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the settings that all nodes share
+    /// Show the cluster-wide settings
     Show,
-    /// Change a setting for all nodes, at once and without a restart
+    /// Change a setting on all nodes; no restart is needed
     #[command(after_help = SHARED)]
     Set {
-        /// Its name, as cluster show has it
+        /// The setting's name, as shown by cluster show
         name: String,
-        /// What it is to be
+        /// The new value
         value: String,
     },
-    /// Let a setting be as it is by default
+    /// Reset a setting to its default
     Unset {
-        /// Its name, as cluster show has it
+        /// The setting's name, as shown by cluster show
         name: String,
     },
-    /// Change a cluster that was founded without TLS to TLS, without an interruption
+    /// Switch a cluster that was created without TLS to TLS, with no downtime
     Secure {
-        /// The longest to wait for all nodes
+        /// How long to wait for all nodes to switch
         #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::parse_limit)]
         wait: Duration,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
-/// What to do with users.
+/// Subcommands of `user`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
-    /// Add a user; prints its password, this once
+    /// Add a user and print their password (shown only once)
     Add {
         /// The user's name
         name: String,
-        /// What the user may do
+        /// The user's role
         #[arg(long, value_parser = ["owner", "operator", "viewer"])]
         role: String,
-        /// What an operator's mounts begin with, such as /dj/; / for all
+        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
         #[arg(long, value_name = "PATH")]
         prefix: Option<String>,
     },
@@ -342,26 +346,26 @@ pub(crate) enum UserCommand {
     Delete {
         /// The user's name
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Make a new password for a user; prints it, this once
+    /// Generate a new password for a user (shown only once)
     ResetPassword {
         /// The user's name
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
-/// What to do with auth.
+/// Subcommands of `auth`.
 #[derive(Clone, Copy, Debug, Subcommand)]
 pub(crate) enum AuthCommand {
-    /// Demand a user of every client, of etcdctl, too; the admin socket stays as it is
+    /// Require all clients, including etcdctl, to log in; the admin socket is not affected
     Enable,
-    /// Let everybody in who reaches the port
+    /// Give full access to anyone who can reach the client port
     Disable,
 }
 
@@ -402,3 +406,5 @@ mod tests {
         assert_eq!((settings.public, clear.len()), (Some(false), 2));
     }
 }
+
+//~ SHARED>CLUSTER_SETTINGS_HELP the_command_line_is_sound>clap_definition_is_valid global_options_stand_before_and_behind_the_command>global_options_work_before_and_after_the_subcommand settings_are_read>mount_settings_are_parsed

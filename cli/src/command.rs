@@ -1,4 +1,4 @@
-//! The commands: what is asked, and what is made of the answer.
+//! Command dispatch, the mount commands, and the RPC helpers that all commands share.
 
 use std::{future::Future, time::Duration};
 
@@ -22,34 +22,30 @@ use crate::{
     sanitize, screen,
 };
 
-/// What a command came to.
+/// The result of a command that ran to completion.
 #[derive(Debug)]
 pub(crate) struct Outcome {
-    /// For standard output.
+    /// Text for standard output.
     pub(crate) text: String,
-    /// How to end.
     pub(crate) exit: Exit,
 }
 
-/// What all commands need to know.
+/// Connection and output options shared by all commands.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
-    /// Whom to ask.
+    /// The daemon to connect to.
     pub(crate) target: Target,
-    /// Who asks.
+    /// Credentials, if a user was specified.
     pub(crate) login: Option<Login>,
-    /// The longest to wait, for the connection and the answer together.
+    /// Covers connecting and waiting for the response together.
     pub(crate) timeout: Duration,
-    /// How to write.
     pub(crate) output: Output,
-    /// What the output can bear.
     pub(crate) look: Look,
-    /// Whether JSON is to be on one line: one of many.
+    /// Print each JSON document on a single line, as `status --watch` needs.
     pub(crate) one_line: bool,
 }
 
 impl Session {
-    /// Runs a command.
     pub(crate) async fn run(&self, command: &Command) -> Result<Outcome, CliError> {
         match command {
             Command::Status { all, .. } => self.status(*all).await,
@@ -81,7 +77,7 @@ impl Session {
             }
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
-            Command::Send(_) => Err(CliError::Usage("send speaks to a node's front, and needs no session".into())),
+            Command::Send(_) => Err(CliError::Usage("send uses a node's HTTP port, not the admin API".into())),
             Command::Backup => self.backup().await,
             Command::Restore { file } => self.restore(file).await,
             Command::Raft(command) => self.raft(command).await,
@@ -156,7 +152,7 @@ impl Session {
         let request = DeleteMountRequest { name: name.into() };
         let ask = async |mut admin: Admin| admin.delete_mount(request).await;
         self.ask(&format!("delete-mount {name}"), Effect::Changes, ask).await?;
-        let said = || format!("{} is deleted.\n", sanitize::line(name));
+        let said = || format!("Deleted {}.\n", sanitize::line(name));
         Ok(self.done(said, || json::Deleted { deleted: name.into() }))
     }
 
@@ -175,10 +171,11 @@ impl Session {
         self.ask(&format!("{verb} {node}"), Effect::Changes, ask).await?;
         let said = || match (sanitize::line(node), drained) {
             (name, true) => format!(
-                "{name} is drained: no new listeners or sources there; those it has stay. Undo: radioctl undrain {}\n",
+                "{name} is drained: it gets no new listeners or sources, and existing ones stay connected.\n\
+                To undo: radioctl undrain {}\n",
                 shell::quote(node)
             ),
-            (node, false) => format!("{node} takes listeners and sources again.\n"),
+            (node, false) => format!("{node} accepts listeners and sources again.\n"),
         };
         Ok(self.done(said, || json::Drained { node: node.into(), drained }))
     }
@@ -199,7 +196,7 @@ impl Session {
         Ok(self.done(|| render(&mount, &password), written))
     }
 
-    /// The outcome in the form that was asked for.
+    /// Builds a successful outcome in the selected output format.
     pub(crate) fn done<J: serde::Serialize>(
         &self,
         table: impl FnOnce() -> String,
@@ -212,7 +209,7 @@ impl Session {
         Outcome { text, exit: Exit::Ok }
     }
 
-    /// Connects and asks, all within the time limit.
+    /// Connects and makes one `Admin` RPC. The session's timeout covers both steps.
     pub(crate) async fn ask<T, F>(
         &self,
         what: &str,
@@ -227,11 +224,11 @@ impl Session {
         self.within(what, effect, deadline, call(AdminClient::new(service).max_decoding_message_size(ANSWER_MAX))).await
     }
 
-    /// A connection on which calls say who asks.
+    /// Connects and, if there are credentials, logs in. Requests on the connection carry the auth token.
     pub(crate) async fn connect(&self, deadline: Instant) -> Result<Connection, CliError> {
         let channel = self.target.connect(deadline).await?;
         let bearer = match (&self.login, &self.target) {
-            // The socket knows who asks.
+            // The admin socket needs no login: the daemon identifies the caller by its peer credentials.
             (Some(login), Target::Servers(..)) => {
                 self.within("logging in", Effect::Reads, deadline, login.log_in(channel.clone())).await?
             }
@@ -240,7 +237,7 @@ impl Session {
         Ok(InterceptedService::new(channel, bearer))
     }
 
-    /// The answer, by `deadline` at the latest.
+    /// Waits for an RPC's response until `deadline`.
     pub(crate) async fn within<T>(
         &self,
         what: &str,
@@ -256,15 +253,16 @@ impl Session {
     }
 }
 
-/// A connection with who asks.
+/// A channel that adds the auth token to each request.
 pub(crate) type Connection = InterceptedService<Channel, Bearer>;
 
 pub(crate) type Admin = AdminClient<Connection>;
 
-/// The largest answer: some tens of thousands of mounts.
+/// The largest response accepted, in bytes. Enough for tens of thousands of mounts.
 pub(crate) const ANSWER_MAX: usize = 64 << 20;
 
-/// Tells what the server answered from what this side made of a lost connection: only the latter has a source.
+/// Converts a failed RPC into an error. A `Status` has a source only if tonic created it locally for a transport error,
+/// which distinguishes a lost connection from the server's rejection.
 pub(crate) fn failed(what: String, effect: Effect, status: Status) -> CliError {
     match std::error::Error::source(&status) {
         Some(source) => {
@@ -275,7 +273,7 @@ pub(crate) fn failed(what: String, effect: Effect, status: Status) -> CliError {
     }
 }
 
-/// An edit of this mount that changes nothing.
+/// An edit request for the mount with no changes filled in.
 fn edit_of(name: &str) -> EditMountRequest {
     EditMountRequest { name: name.into(), ..EditMountRequest::default() }
 }
@@ -283,3 +281,5 @@ fn edit_of(name: &str) -> EditMountRequest {
 #[cfg(test)]
 #[path = "command_tests.rs"]
 mod tests;
+
+//~ ask>call done>format_outcome within>await_response failed>rpc_error said>to_text listed>to_json written>to_json look>style ANSWER_MAX>RESPONSE_BYTES_MAX edit_of>empty_edit

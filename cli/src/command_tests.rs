@@ -14,7 +14,7 @@ use super::*;
 
 type Answer<T> = Result<Response<T>, Status>;
 
-/// A daemon that answers in all the ways there are.
+/// Mock daemon whose RPCs cover success, several error codes and a response that never arrives.
 struct Daemon;
 
 #[tonic::async_trait]
@@ -93,7 +93,7 @@ impl admin_server::Admin for Daemon {
     }
 }
 
-/// A session with a [`Daemon`] of its own.
+/// Starts a [`MockDaemon`] and returns a session that connects to it.
 fn with_daemon(name: &str, output: Output) -> Session {
     let path = std::env::temp_dir().join(format!("radioctl-{name}-{}.sock", std::process::id()));
     let _ = std::fs::remove_file(&path);
@@ -198,3 +198,5 @@ fn a_lost_connection_is_no_answer() {
     let answered = failed("drain host1".into(), Effect::Changes, Status::unavailable("no leader"));
     assert_eq!(answered.exit(), Exit::NoMajority);
 }
+
+//~ Answer>RpcResult Daemon>MockDaemon every_answer_has_its_exit_code>responses_map_to_exit_codes answers_are_json_and_harmless>json_output_escapes_control_characters said>outputs ended>result without_a_daemon_every_other_command_says_so>missing_daemon_is_reported a_password_and_a_mount_are_where_programs_look_for_them>json_output_has_mount_and_password_fields a_lost_connection_is_no_answer>lost_connection_is_distinguished_from_rejection

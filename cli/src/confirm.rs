@@ -1,7 +1,7 @@
 //! Confirmation of commands that cannot be undone.
 //!
-//! A terminal gets a prompt, and an answer through a pipe counts. If there is neither, the command needs `--yes`, unless a
-//! release ran it without: scripts written for that release must keep working.
+//! On a terminal, radioctl prompts. An answer piped to standard input also counts. With neither, the command needs
+//! `--yes`, unless an earlier release ran it without: scripts written for that release must keep working.
 
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
@@ -21,10 +21,10 @@ use crate::{
     piped_answer, sanitize,
 };
 
-/// How long the question stands at a terminal.
+/// How long to wait for an answer on a terminal.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// And where a program, or somebody behind one (`ssh host radioctl …`), may answer.
+/// How long to wait for an answer on a pipe, which may come from a script or from a person (`ssh host radioctl …`).
 const PIPE_PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long a command that can run unconfirmed waits for an answer on an open pipe. Long enough for `echo n | ssh …`, and
@@ -34,72 +34,74 @@ const OPTIONAL_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest answer that is read, in bytes.
 const ANSWER_BYTES_MAX: u64 = 1_024;
 
-/// What is asked before something that cannot be taken back.
+/// The confirmation prompt for an irreversible command.
 #[derive(Debug, PartialEq, Eq)]
 struct Question {
-    /// What is to be done, as it was typed.
+    /// The command as typed, for error messages.
     what: String,
     text: String,
     /// Whether `--yes` was given.
     yes: bool,
 }
 
-/// The question before a command; `None` where it can be taken back, or takes nothing away.
+/// Returns the prompt for a command, or `None` if the command is reversible or destroys nothing.
 ///
-/// All commands are listed, so that a new one is never done without a question by oversight.
+/// The match is exhaustive so that the author of a new command has to decide whether it needs confirmation.
 #[allow(clippy::too_many_lines, reason = "a table of all commands")]
 fn question(command: &Command) -> Option<Question> {
     let (what, text, yes) = match command {
         Command::DeleteMount { name, yes } => {
             let name = sanitize::line(name);
-            let text = format!("Delete {name}, its password and its settings, and cut its source off?");
+            let text = format!("Delete {name} with its password and settings, and disconnect its source?");
             (format!("delete-mount {name}"), text, yes)
         }
-        Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
-            "apply --prune".into(),
-            "Delete all mounts that the file does not name (--dry-run shows them)?".into(),
-            yes,
-        ),
+        Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => {
+            ("apply --prune".into(), "Delete all mounts that are not in the file (--dry-run lists them)?".into(), yes)
+        }
         Command::ResetPassword { name, yes } => {
             let name = sanitize::line(name);
-            let text = format!("Make a new password for {name}? Encoders that have the old one are not let in again.");
+            let text = format!("Reset the password of {name}? Encoders cannot reconnect with the old password.");
             (format!("reset-password {name}"), text, yes)
         }
         Command::Node(NodeCommand::Remove { node, yes }) => {
             let node = sanitize::line(node);
-            let text = format!("Remove {node} from the cluster? It can come back under a new id only.");
+            let text = format!("Remove {node} from the cluster? It can only rejoin with a new id.");
             (format!("node remove {node}"), text, yes)
         }
         Command::Node(NodeCommand::Leave { yes }) => {
-            let text = "Take this node out of its cluster? Its listeners are cut off, and it can come back under a new id only.";
+            let text = "Remove this node from its cluster? Its listeners will be disconnected, and it can only rejoin with a new id.";
             ("node leave".into(), text.into(), yes)
         }
         Command::User { command: UserCommand::Delete { name, yes } } => {
             let name = sanitize::line(name);
-            (format!("user delete {name}"), format!("Delete the user {name}, and log it out everywhere?"), yes)
+            (format!("user delete {name}"), format!("Delete the user {name} and end all their sessions?"), yes)
         }
         Command::User { command: UserCommand::ResetPassword { name, yes } } => {
             let name = sanitize::line(name);
-            let text = format!("Make a new password for {name}, and log it out everywhere?");
+            let text = format!("Reset the password of {name} and end all their sessions?");
             (format!("user reset-password {name}"), text, yes)
         }
         Command::Dj { command: DjCommand::Delete { mount, name, yes } } => {
             let (mount, name) = (sanitize::line(mount), sanitize::line(name));
-            (format!("dj delete {mount} {name}"), format!("Let {name} send to {mount} no more, and cut him off?"), yes)
+            (
+                format!("dj delete {mount} {name}"),
+                format!("Delete the DJ {name} from {mount} and disconnect them?"),
+                yes,
+            )
         }
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
             let mount = sanitize::line(mount);
-            (format!("source kick {mount}"), format!("Cut off the source of {mount}?"), yes)
+            (format!("source kick {mount}"), format!("Disconnect the source of {mount}?"), yes)
         }
         Command::Cluster { command: ClusterCommand::Secure { yes, .. } } => {
-            let text = "Change the connections between nodes to TLS? There is no way back to plain ones.";
+            let text = "Switch the connections between nodes to TLS? This cannot be undone.";
             ("cluster secure".into(), text.into(), yes)
         }
-        // `raft recover` does nothing without the cluster's id, and `restore` nothing where there is a cluster. A token that
-        // is revoked is replaced by making another.
+        // `raft recover` does nothing without the cluster id, `restore` does nothing on a cluster member, and a revoked
+        // token is easy to replace.
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
@@ -131,7 +133,7 @@ fn question(command: &Command) -> Option<Question> {
     Some(Question { what, text, yes: *yes })
 }
 
-/// Whether release `ff069e2` ran this command without a terminal and without `--yes`. No command is added here.
+/// Whether release `ff069e2` ran this command without a terminal and without `--yes`. Do not add commands to this list.
 fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
     matches!(
         command,
@@ -143,10 +145,11 @@ fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
     )
 }
 
-/// Whether a command may be carried out.
+/// Asks for confirmation if the command needs it. Returns `Ok` if the command may run.
 ///
 /// # Errors
-/// [`CliError::NotAgreed`], [`CliError::NobodyToAsk`], or [`CliError::File`] if standard input cannot be read.
+/// [`CliError::NotConfirmed`], [`CliError::ConfirmationRequired`], or [`CliError::File`] if standard input cannot be
+/// read.
 pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
     let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
@@ -157,7 +160,7 @@ pub(crate) fn consent(command: &Command) -> Result<(), CliError> {
     let answer = match (yes, stdin, stderr) {
         (true, ..) => None,
         (false, true, true) => ask(&text, PATIENCE)?,
-        // Whoever sits there does not see the question.
+        // Standard error is redirected, so the user would not see the prompt.
         (false, true, false) => None,
         (false, false, _) => ask(&text, PIPE_PATIENCE)?,
     };
@@ -176,7 +179,7 @@ fn unless_declined(what: String) -> Result<(), CliError> {
     }
 }
 
-/// Whether it is consented to, by whether `--yes` was given, whether there is a terminal to ask at, and the answer, if one came.
+/// Decides from `--yes`, the presence of a terminal and the answer, if any, whether the command is confirmed.
 fn decide(yes: bool, terminal: bool, answer: Option<&str>, what: String) -> Result<(), CliError> {
     let answer = answer.map(|answer| answer.trim().to_ascii_lowercase()).unwrap_or_default();
     match answer.as_str() {
@@ -187,22 +190,22 @@ fn decide(yes: bool, terminal: bool, answer: Option<&str>, what: String) -> Resu
     }
 }
 
-/// Asks, and waits for a line; `None` where none comes.
+/// Prints the prompt and reads one line. Returns `None` on a timeout or a read error.
 fn ask(question: &str, patience: Duration) -> Result<Option<String>, CliError> {
     let mut stderr = io::stderr();
     let asked = write!(stderr, "{question} [y/N] ");
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let (tell, told) = mpsc::channel();
-    // Standard input cannot be read with a time limit; the thread ends with the process.
+    // Reading standard input has no timeout, so it happens on a thread that ends with the process.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line);
-        // Nobody listens any more once the time is over.
+        // After a timeout the receiver is gone.
         let _ = tell.send(read.is_ok().then_some(line));
     });
     let answer = told.recv_timeout(patience).ok().flatten();
     if !answer.as_ref().is_some_and(|line| line.ends_with('\n') && io::stdin().is_terminal()) {
-        // What was typed did not end the question's line; nothing can be done where that cannot be written.
+        // No echoed newline ended the prompt's line. A failure to write one is harmless.
         let _ = writeln!(stderr);
     }
     Ok(answer)
@@ -257,3 +260,5 @@ mod tests {
         }
     }
 }
+
+//~ PATIENCE>TERMINAL_TIMEOUT PIPE_PATIENCE>PIPE_TIMEOUT consent>confirm ask>prompt patience>timeout tell>sender told>receiver no_terminal_is_no_consent>missing_terminal_does_not_confirm what_cannot_be_taken_back_is_asked_about_and_takes_yes>irreversible_commands_prompt_and_accept_yes_flag

@@ -1,4 +1,4 @@
-//! The connection to a daemon: by its socket, or by a node's client port.
+//! Connects to a daemon through its admin socket or a node's client port.
 
 use std::{error::Error, io, path::PathBuf, time::Duration};
 
@@ -17,27 +17,27 @@ use crate::{
     tls::{self, Files},
 };
 
-/// Where a packaged daemon has its socket.
+/// Path of the admin socket in the Debian package.
 const SOCKET: &str = "/run/autoradio/admin.sock";
 
-/// The clients' port, etcd's.
+/// Default client port, the same as etcd's.
 const PORT: u16 = 2379;
 
-/// The longest that one of several servers may keep the next one waiting.
+/// Connect timeout for each server, so that a dead one does not use up the whole deadline.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
 
-/// How often a silent server is asked whether it lives: `events` would wait for a dead one for ever.
+/// Interval of HTTP/2 pings. Without them, `events` would wait forever on a dead server.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// Why there is no connection when nothing at all was heard.
-const LATE: &str = "no answer in time";
+/// The reason reported when connecting times out.
+const LATE: &str = "timed out";
 
 /// Which daemon to talk to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
-    /// By its socket.
+    /// The local admin socket.
     Socket(PathBuf),
-    /// By a client port: the first that answers.
+    /// Client ports, tried in order until one accepts the connection.
     Servers(Vec<Server>, Files),
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Server {
 }
 
 impl Target {
-    /// From the options, then from the environment.
+    /// Chooses the target. Options take precedence over environment variables.
     pub(crate) fn choose(
         socket: Option<PathBuf>,
         server: Option<&str>,
@@ -69,17 +69,17 @@ impl Target {
         Ok(Self::Socket(env("AUTORADIO_ADMIN_SOCKET").unwrap_or_else(|| SOCKET.into()).into()))
     }
 
-    /// Connects, by `deadline` at the latest, by the socket only.
+    /// Like [`Target::connect`], for commands that are only available on the admin socket.
     pub(crate) async fn connect_to_socket(&self, what: &str, deadline: Instant) -> Result<Channel, CliError> {
         match self {
             Self::Socket(path) => by_socket(path.clone(), deadline).await,
             Self::Servers(..) => Err(CliError::Usage(format!(
-                "{what} works by the daemon's own socket only: run it on a member, without --server (AUTORADIO_SERVER)"
+                "{what} only works over the admin socket: run it on a cluster node, without --server or AUTORADIO_SERVER"
             ))),
         }
     }
 
-    /// Connects, by `deadline` at the latest.
+    /// Connects, giving up at `deadline`.
     pub(crate) async fn connect(&self, deadline: Instant) -> Result<Channel, CliError> {
         match self {
             Self::Socket(path) => by_socket(path.clone(), deadline).await,
@@ -91,8 +91,8 @@ impl Target {
     }
 }
 
-/// What was given: `host`, `host:port`, `[::1]:port`, `::1`, `http://host:port/`, `https://…`; without a scheme it is TLS
-/// where a CA is known.
+/// Parses `host`, `host:port`, `[::1]:port`, `::1`, `http://host:port/` or `https://…`. Without a scheme, TLS is used
+/// if a CA is configured.
 fn server_of(given: &str, ca_known: bool) -> Result<Server, CliError> {
     let given = given.trim();
     let (tls, host) = match (given.strip_prefix("https://"), given.strip_prefix("http://")) {
@@ -113,12 +113,12 @@ fn server_of(given: &str, ca_known: bool) -> Result<Server, CliError> {
     if fit {
         Ok(Server { address, tls })
     } else {
-        Err(CliError::Usage(format!("--server {given:?}: write HOST or HOST:PORT")))
+        Err(CliError::Usage(format!("invalid --server {given:?}: expected HOST or HOST:PORT")))
     }
 }
 
 async fn by_socket(path: PathBuf, deadline: Instant) -> Result<Channel, CliError> {
-    // The address of a socket has no host; HTTP/2 wants one all the same.
+    // A Unix socket has no host name, but HTTP/2 requires one.
     let endpoint = Endpoint::from_static("http://localhost");
     let dial = {
         let path = path.clone();
@@ -178,17 +178,17 @@ async fn by_server(address: &str, tls: Option<TlsConnector>, deadline: Instant) 
     }
 }
 
-/// A connection, with TLS or without.
+/// A plain or TLS connection.
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// The kind of the I/O error below `error`.
+/// The kind of the innermost I/O error in the chain of sources.
 fn io_kind(error: &(dyn Error + 'static)) -> Option<io::ErrorKind> {
     let below = std::iter::successors(Some(error), |error| (*error).source());
     below.filter_map(|error| error.downcast_ref::<io::Error>()).map(io::Error::kind).last()
 }
 
-/// What the innermost error says: those around it say that there is one.
+/// The message of the innermost error. The outer errors are generic wrappers.
 fn root(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| (*error).source()).last().map_or_else(String::new, ToString::to_string)
 }
@@ -231,9 +231,9 @@ mod tests {
         for (given, meant) in ways {
             assert_eq!(server_of(given, false).unwrap(), plain(meant));
         }
-        assert!(server_of("https://host1", false).unwrap().tls, "it is said");
-        assert!(server_of("host1", true).unwrap().tls, "a CA is known");
-        assert!(!server_of("http://host1", true).unwrap().tls, "it is said");
+        assert!(server_of("https://host1", false).unwrap().tls, "https:// selects TLS");
+        assert!(server_of("host1", true).unwrap().tls, "a configured CA selects TLS");
+        assert!(!server_of("http://host1", true).unwrap().tls, "http:// overrides a configured CA");
         for bad in ["", "host1:port", "host1/path", "a b", "host:99999"] {
             assert!(server_of(bad, false).is_err(), "{bad}");
         }
@@ -258,3 +258,5 @@ mod tests {
         assert!(refused.to_string().contains("listens on loopback"), "{refused}");
     }
 }
+
+//~ CONNECT_MAX>CONNECT_TIMEOUT LATE>TIMED_OUT server_of>parse_server fit>is_valid by_socket>connect_socket by_servers>connect_any by_server>connect_server root>root_cause options_come_before_the_environment>options_override_the_environment servers_are_written_in_many_ways>server_address_forms_are_parsed a_missing_socket_is_told_from_a_dead_one>missing_socket_is_distinguished_from_stale_socket a_closed_port_is_named>error_names_the_closed_port

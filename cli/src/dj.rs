@@ -1,4 +1,4 @@
-//! Who may send to a mount besides its own user, and the source that is on air.
+//! The `dj` and `source` commands.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -15,85 +15,87 @@ use crate::{
     json, render, sanitize,
 };
 
-/// What to do with djs.
+/// Subcommands of `dj`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DjCommand {
-    /// Let somebody send to a mount under a name of his own; prints his password, this once
+    /// Add a DJ to a mount and print their password (shown only once)
     #[command(after_help = "Example: radioctl dj create /live.ogg anna --priority 10 --until 2027-01-01T00:00Z")]
     Create {
         /// The mount's path
         mount: String,
-        /// The name that his encoder gives
+        /// User name that the DJ's encoder logs in with
         name: String,
-        /// Who has a higher one takes the mount over, and gives it back at his end; that of the mount's own user is 0
+        /// A source with a higher priority takes over the mount until it disconnects; the mount's own user has priority
+        /// 0
         #[arg(long, value_name = "-100..100", default_value_t, allow_hyphen_values = true)]
         priority: i32,
-        /// From when on he may send: 2026-12-31T22:00Z, or 2h from now
+        /// When the DJ's access starts: a time such as 2026-12-31T22:00Z, or a delay such as 2h
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         from: Option<u64>,
-        /// Until when; he is cut off then
+        /// When the DJ's access ends; a connected DJ is disconnected at that time
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         until: Option<u64>,
     },
-    /// List who may send to a mount
+    /// List a mount's DJs
     List {
         /// The mount's path
         mount: String,
     },
-    /// Let somebody send no more; he is cut off at once, on all nodes
+    /// Delete a DJ and disconnect them immediately
     Delete {
         /// The mount's path
         mount: String,
-        /// His name
+        /// The DJ's name
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
-/// What to do with a source.
+/// Subcommands of `source`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
-    /// Give the mount to somebody, whatever the priorities are; who is on air waits in his connection, and gets it back
+    /// Put a user on air regardless of priority; the current source stays connected and resumes afterwards
     #[command(after_help = "Example: radioctl source takeover /live.ogg anna")]
     Takeover {
         /// The mount's path
         mount: String,
-        /// A dj, or the mount's own user
+        /// A DJ's name, or the mount's own user
         name: String,
     },
-    /// End the source that is on air; its encoder may come back
+    /// Disconnect the source that is on air; its encoder may reconnect
     Kick {
         /// The mount's path
         mount: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
-/// A time in milliseconds since 1970, from one of the calendar or from how far it is from now.
+/// Parses a timestamp, or a duration from now, into milliseconds since the Unix epoch.
 fn parse_time(text: &str) -> Result<u64, String> {
-    let beyond = "it is beyond all calendars".to_owned();
+    let beyond = "the time is out of range".to_owned();
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
         return u64::try_from(time.as_millisecond()).map_err(|_| beyond);
     }
-    let left = duration::parse(text).map_err(|_| "give a time such as 2026-12-31T22:00Z, or 2h from now".to_owned())?;
+    let left = duration::parse(text)
+        .map_err(|_| "expected a time such as 2026-12-31T22:00Z or a delay such as 2h".to_owned())?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
     u64::try_from((now + left).as_millis()).map_err(|_| beyond)
 }
 
-/// A dj, as JSON has it.
+/// JSON form of a DJ.
 #[derive(Debug, Serialize)]
 struct Dj {
     name: String,
     priority: i32,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     from_ms: Option<u64>,
     until_ms: Option<u64>,
     on_air: bool,
-    /// A new password, this once.
+    /// Present only in the output of `dj create`.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
 }
@@ -139,7 +141,7 @@ impl Session {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
                 let ask = async |mut admin: Admin| admin.delete_dj(request).await;
                 self.ask(&format!("dj delete {mount} {name}"), Effect::Changes, ask).await?;
-                let said = || format!("{} may send to {} no more.\n", sanitize::line(name), sanitize::line(mount));
+                let said = || format!("Deleted the DJ {} from {}.\n", sanitize::line(name), sanitize::line(mount));
                 Ok(self.done(said, || json::Deleted { deleted: name.into() }))
             }
         }
@@ -151,7 +153,7 @@ impl Session {
         let ask = async |mut admin: Admin| admin.create_dj(request).await;
         let reply = self.ask(&what, Effect::Changes, ask).await?;
         let lacks = |lacks| CliError::Incomplete { what: what.clone(), lacks };
-        let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the dj"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
+        let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the DJ"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
         let written = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
         Ok(self.done(|| render::new_dj(&mount, &dj, &reply.password), written))
     }
@@ -169,7 +171,7 @@ impl Session {
         let open_ms = self.ask(&format!("source takeover {mount} {user}"), Effect::Changes, ask).await?.open_ms;
         let (path, who, open) =
             (sanitize::line(mount), sanitize::line(user), duration::show(Duration::from_millis(open_ms)));
-        let said = || format!("{path} goes to {who}: now if that encoder waits, else when it comes within {open}.\n");
+        let said = || format!("{who} takes over {path}: now if already connected, or on connecting within {open}.\n");
         Ok(self.done(said, || serde_json::json!({"takeover": user, "open_ms": open_ms})))
     }
 
@@ -177,7 +179,7 @@ impl Session {
         let request = KickSourceRequest { mount: mount.into() };
         let ask = async |mut admin: Admin| admin.kick_source(request).await;
         let source = self.ask(&format!("source kick {mount}"), Effect::Changes, ask).await?.source;
-        let said = || format!("The source of {} is cut off: {}.\n", sanitize::line(mount), sanitize::line(&source));
+        let said = || format!("Disconnected the source of {}: {}.\n", sanitize::line(mount), sanitize::line(&source));
         Ok(self.done(said, || Kicked { kicked: &source }))
     }
 }
@@ -194,3 +196,5 @@ mod tests {
         assert!(parse_time("tomorrow").is_err());
     }
 }
+
+//~ ask>call said>to_text listed>to_json written>to_json beyond>out_of_range left>delay Kicked>KickOutput times_are_of_the_calendar_or_from_now>times_are_absolute_or_relative

@@ -1,4 +1,4 @@
-//! `drain --wait`: until a node's listeners have gone.
+//! `drain --wait`: waits until a node has no listeners.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use crate::{
     progress,
 };
 
-/// Nodes report once a second.
+/// Matches the interval of the nodes' load reports.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 impl Session {
     pub(crate) async fn until_empty(&self, node: &str, limit: Duration) -> Result<(), CliError> {
         let (bar, began, mut most) = (progress::waiting("listeners gone"), Instant::now(), 0);
         loop {
-            // First, so that who came just before the drain is in the report.
+            // Sleep first, so that the report includes listeners who connected just before the drain.
             sleep(LOOK_EVERY).await;
             let ask = async |mut admin: Admin| admin.status(StatusRequest {}).await;
             let nodes = self.ask("drain --wait", Effect::Reads, ask).await?.nodes;
@@ -34,3 +34,5 @@ impl Session {
         }
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL ask>call until_empty>wait_until_empty most>peak

@@ -1,11 +1,11 @@
-//! Durations as people write and read them.
+//! Parses and formats human-readable durations.
 
 use std::time::Duration;
 
-/// The longest duration that is taken: it fits every field of the wire with room to spare.
+/// The longest duration accepted. It keeps time arithmetic far from overflow.
 const MOST: Duration = Duration::from_secs(366 * 86_400);
 
-/// Reads `500ms`, `30s`, `2m`, `1h`, `1d`; fractions are fine, too.
+/// Parses `500ms`, `30s`, `2m`, `1h` or `1d`. Fractions are allowed.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     let split = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
@@ -16,26 +16,26 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
         "m" | "min" => 60.0,
         "h" => 3_600.0,
         "d" => 86_400.0,
-        "" => return Err("a unit is missing; write 500ms, 30s, 2m or 1h".into()),
-        other => return Err(format!("{other:?} is no unit; write 500ms, 30s, 2m or 1h")),
+        "" => return Err("missing unit: expected a duration such as 500ms, 30s, 2m or 1h".into()),
+        other => return Err(format!("unknown unit {other:?}: expected a duration such as 500ms, 30s, 2m or 1h")),
     };
-    let number: f64 = number.parse().map_err(|_| String::from("write a number and a unit: 500ms, 30s, 2m or 1h"))?;
+    let number: f64 = number.parse().map_err(|_| String::from("expected a duration such as 500ms, 30s, 2m or 1h"))?;
     let duration = Duration::try_from_secs_f64(number * unit_s).map_err(|error| error.to_string())?;
-    if duration > MOST { Err("that is more than a year".into()) } else { Ok(duration) }
+    if duration > MOST { Err("the duration must be at most one year".into()) } else { Ok(duration) }
 }
 
-/// As [`parse`], in milliseconds.
+/// Like [`parse`], but returns milliseconds.
 pub(crate) fn parse_ms(text: &str) -> Result<u32, String> {
-    u32::try_from(parse(text)?.as_millis()).map_err(|_| "that is longer than 49 days".into())
+    u32::try_from(parse(text)?.as_millis()).map_err(|_| "the duration must be at most 49 days".into())
 }
 
-/// As [`parse`], and not zero: a time limit.
+/// Like [`parse`], but rejects zero.
 pub(crate) fn parse_limit(text: &str) -> Result<Duration, String> {
     let limit = parse(text)?;
-    if limit.is_zero() { Err("a time limit of zero leaves no time for an answer".into()) } else { Ok(limit) }
+    if limit.is_zero() { Err("the duration must be greater than zero".into()) } else { Ok(limit) }
 }
 
-/// The two greatest units: `3 d 4 h`, `2 min 5 s`, `500 ms`.
+/// Formats a duration with its two largest units: `3 d 4 h`, `2 min 5 s`, `500 ms`.
 pub(crate) fn show(duration: Duration) -> String {
     let (s, ms) = (duration.as_secs(), duration.subsec_millis());
     let pair = |great: u64, great_unit: &str, small: u64, small_unit: &str| match small {
@@ -86,3 +86,5 @@ mod tests {
         }
     }
 }
+
+//~ MOST>DURATION_MAX what_people_write_is_read>durations_are_parsed what_is_shown_can_be_read>durations_are_formatted great>large great_unit>large_unit

@@ -1,4 +1,4 @@
-//! What can go wrong: what failed, why, and what to try.
+//! radioctl's errors. Each message states what failed, why, and what to try.
 
 use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -7,79 +7,81 @@ use tonic::{Code, Status};
 
 use crate::{duration, exit::Exit, sanitize};
 
-/// Whether a call changes something.
+/// Whether an RPC changes state. This decides the advice and the exit code when no response arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// It only looks.
+    /// Safe to retry.
     Reads,
-    /// Without an answer, it may have happened.
+    /// May have been applied even if no response arrived.
     Changes,
 }
 
-/// An error of radioctl.
+/// Any error that ends a command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
     #[error("{0}")]
     Usage(String),
-    #[error("{0}: not confirmed, and not done")]
+    #[error("{0}: not confirmed; nothing was changed")]
     NotAgreed(String),
-    #[error("{0} cannot be taken back, and there is no terminal to ask at: add --yes if it is meant")]
+    #[error("{0} cannot be undone, and there is no terminal to confirm it on: add --yes to proceed")]
     NobodyToAsk(String),
     #[error(
-        "no socket {0}: autoradio-node does not run here (start it: systemctl start autoradio-node, or autoradio-node run), or \
-         it has another socket (--socket PATH); another node's daemon is reached with --server HOST"
+        "no socket at {0}: start autoradio-node (systemctl start autoradio-node, or autoradio-node run), pass --socket PATH \
+        if it uses another socket, or connect to another node with --server HOST"
     )]
     NoSocket(PathBuf),
     #[error(
-        "nobody listens at {0}: autoradio-node has ended (start it: systemctl start autoradio-node, or autoradio-node run); \
-         another node's daemon is reached with --server HOST"
+        "connection refused at {0}: autoradio-node has stopped; start it (systemctl start autoradio-node, or autoradio-node \
+        run), or connect to another node with --server HOST"
     )]
     NobodyListens(PathBuf),
-    #[error("{0} may not be opened by this user: try sudo, or have yourself added to the group that owns it")]
+    #[error("permission denied for the socket {0}: use sudo, or join the group that owns the socket")]
     SocketDenied(PathBuf),
-    #[error("cannot connect to {address}: {reason}; does autoradio-node run?")]
+    #[error("cannot connect to {address}: {reason}; is autoradio-node running?")]
     Connect { address: String, reason: String },
     #[error(
-        "cannot connect to {address}: {reason}; does autoradio-node run there? Port 2379 listens on loopback only, unless \
-         --listen-client-urls says otherwise: run radioctl on the node itself, or open the port with TLS"
+        "cannot connect to {address}: {reason}; is autoradio-node running there? Port 2379 listens on loopback unless \
+        --listen-client-urls is set: run radioctl on the node itself, or expose the port with TLS"
     )]
     NoServer { address: String, reason: String },
-    #[error("{node} is drained, but not empty in time (listeners: {left}); wait again, or stop it and cut them off")]
+    #[error(
+        "timed out waiting for {node} to drain (listeners left: {left}); wait again, or stop the node to disconnect them"
+    )]
     NotEmpty { node: String, left: u32 },
     #[error("{path}: {reason}")]
     TlsFile { path: PathBuf, reason: String },
     #[error("no password: {0}")]
     NoPassword(String),
-    #[error("{what} failed: the connection broke: {reason}{}", after_break(*.effect))]
+    #[error("{what} failed: connection lost: {reason}{}", after_break(*.effect))]
     Broken { what: String, effect: Effect, reason: String },
-    #[error("{what}: no answer within {}{}", duration::show(*.limit), after_timeout(*.effect))]
+    #[error("{what}: no response within {}{}", duration::show(*.limit), after_timeout(*.effect))]
     TimedOut { what: String, effect: Effect, limit: Duration },
     #[error("{what} failed: {}", answer(.status))]
     Refused { what: String, status: Status },
-    #[error("{what}: the answer lacks {lacks}; are radioctl and autoradio-node of the same version?")]
+    #[error("{what}: the response is missing {lacks}; check that radioctl and autoradio-node have the same version")]
     Incomplete { what: String, lacks: &'static str },
     #[error("{path}: {reason}")]
     File { path: PathBuf, reason: String },
-    #[error("cannot listen at {at}: {error}; does an Icecast have that port? Give another, to the encoder too")]
+    #[error("cannot listen on {at}: {error}; if Icecast uses that port, choose another for --listen and the encoder")]
     Listen { at: SocketAddr, error: io::Error },
     #[error(transparent)]
     Send(#[from] SendError),
-    #[error("cannot write the result: {0}")]
+    #[error("cannot write the output: {0}")]
     Output(#[source] io::Error),
 }
 
 fn after_break(effect: Effect) -> &'static str {
     match effect {
         Effect::Reads => "; try again",
-        Effect::Changes => "; it may have happened: look with radioctl status before trying again",
+        Effect::Changes => "; the change may have been applied: check radioctl status before retrying",
     }
 }
 
 fn after_timeout(effect: Effect) -> &'static str {
     match effect {
-        Effect::Reads => "; there may be no majority: see radioctl status, or allow more with --timeout 30s",
+        Effect::Reads => "; the cluster may have no majority: check radioctl status, or retry with --timeout 30s",
         Effect::Changes => {
-            "; it may have happened, or there is no majority: look with radioctl status before trying again"
+            "; the change may have been applied, or the cluster may have no majority: check radioctl status before retrying"
         }
     }
 }
@@ -94,16 +96,18 @@ fn answer(status: &Status) -> String {
             "the request or its reply exceeds a size limit ({}); use fewer mounts at a time",
             message.trim_start_matches("Error, ")
         ),
-        Code::Unavailable if !message.contains("majority") => format!("no majority takes changes now: {message}"),
+        Code::Unavailable if !message.contains("majority") => {
+            format!("no majority is available to accept changes: {message}")
+        }
         Code::DeadlineExceeded | Code::Cancelled if !message.contains("majority") => {
-            format!("{message} (it may have happened, or there is no majority)")
+            format!("{message} (the change may have been applied, or the cluster may have no majority)")
         }
         _ => message,
     }
 }
 
 impl CliError {
-    /// How radioctl ends with it.
+    /// The exit code for this error.
     pub(crate) fn exit(&self) -> Exit {
         match self {
             Self::Usage(_) | Self::NobodyToAsk(_) => Exit::Usage,
@@ -147,7 +151,7 @@ mod tests {
         let refused = |status| CliError::Refused { what: "create-mount /a".into(), status }.to_string();
         assert_eq!(
             refused(Status::unavailable("no leader\u{1b}[1m; try again")),
-            "create-mount /a failed: no majority takes changes now: no leader\u{fffd}[1m; try again"
+            "create-mount /a failed: no majority is available to accept changes: no leader\u{fffd}[1m; try again"
         );
         assert!(refused(Status::deadline_exceeded("not done in 5 s")).contains("majority"));
         assert_eq!(refused(Status::not_found("no mount /a")), "create-mount /a failed: no mount /a");
@@ -161,3 +165,5 @@ mod tests {
         assert_eq!(CliError::SocketDenied("/s".into()).exit(), Exit::NotAllowed);
     }
 }
+
+//~ NotAgreed>NotConfirmed NobodyToAsk>ConfirmationRequired NobodyListens>StaleSocket NotEmpty>DrainTimedOut Broken>ConnectionLost Refused>Rejected a_lost_answer_to_a_change_is_not_taken_for_a_failure>lost_response_to_a_write_exits_as_timed_out refusals_name_the_majority_and_carry_no_control_characters>rejections_mention_the_majority_and_are_sanitized a_socket_that_is_not_there_says_what_to_do>missing_socket_error_suggests_a_fix

@@ -1,30 +1,30 @@
-//! Exit codes: a part of the contract with scripts.
+//! Exit codes. Scripts depend on them, so they must not change.
 
 use std::process::ExitCode;
 
 use tonic::Code;
 
-/// How radioctl ends.
+/// radioctl's exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// Done.
+    /// The command succeeded.
     Ok = 0,
-    /// Not done.
+    /// A failure that has no more specific code.
     Failed = 1,
-    /// The command line makes no sense, or the server finds a value unfit.
+    /// The command line is invalid, or the server rejected a value.
     Usage = 2,
     /// No such mount or node.
     NotFound = 3,
-    /// It is there already, or others changed it at the same time.
+    /// The object already exists, or was changed concurrently.
     Conflict = 4,
-    /// Who asks may not.
+    /// Authentication failed, or permission was denied.
     NotAllowed = 5,
-    /// The cluster takes no changes now.
+    /// The cluster cannot accept changes at the moment.
     NoMajority = 6,
-    /// No answer in time: it may have happened.
+    /// No response arrived in time. The change may have been applied.
     TimedOut = 7,
-    /// `status` and `doctor` only: all is served, but something is to be done.
+    /// `status` and `doctor` only: the cluster works, but has a problem that needs attention.
     Degraded = 8,
     /// `status` only: there is no majority.
     Down = 9,
@@ -34,11 +34,11 @@ pub(crate) enum Exit {
 pub(crate) const HELP: &str = "\
 Exit codes:
   0 ok           1 failed         2 usage          3 not found      4 conflict
-  5 not allowed  6 no majority    7 timed out, may have happened
-  8 degraded     9 down           (from status and doctor; check has Nagios' codes)";
+  5 not allowed  6 no majority    7 timed out (the change may have been applied)
+  8 degraded     9 down           (status and doctor only; check uses Nagios exit codes)";
 
 impl Exit {
-    /// The code of what a server answered.
+    /// Maps a gRPC status code to an exit code.
     pub(crate) fn of(code: Code) -> Self {
         match code {
             Code::Ok => Self::Ok,
@@ -48,7 +48,7 @@ impl Exit {
             Code::PermissionDenied | Code::Unauthenticated => Self::NotAllowed,
             Code::Unavailable => Self::NoMajority,
             Code::DeadlineExceeded | Code::Cancelled => Self::TimedOut,
-            // A node without a cluster answers FailedPrecondition: nothing that another try would change.
+            // A node that is not in a cluster returns FailedPrecondition. Retrying would not help.
             Code::FailedPrecondition
             | Code::ResourceExhausted
             | Code::Unimplemented
@@ -58,17 +58,17 @@ impl Exit {
         }
     }
 
-    /// The code of a cluster's health.
+    /// Maps the health in a status reply to an exit code.
     pub(crate) fn of_health(health: &str) -> Self {
         match health {
             "healthy" => Self::Ok,
             "unavailable" => Self::Down,
-            // A word of a newer version is at least worth a look.
+            // Includes unknown values from newer versions.
             _ => Self::Degraded,
         }
     }
 
-    /// Its name in JSON.
+    /// The `code` field of an error in JSON output.
     pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Ok => "ok",
@@ -131,3 +131,5 @@ mod tests {
         }
     }
 }
+
+//~ of>from_grpc of_health>from_health word#0>name told>cases what_servers_answer_is_told_apart>grpc_codes_map_to_exit_codes health_has_codes_of_its_own>health_maps_to_exit_codes

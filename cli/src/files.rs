@@ -1,4 +1,4 @@
-//! Sound files for fallbacks.
+//! Commands that manage the audio files used as fallbacks.
 
 use std::path::{Path, PathBuf};
 
@@ -14,30 +14,30 @@ use crate::{
     render, sanitize,
 };
 
-/// What a node takes at once.
+/// The largest upload chunk that a node accepts.
 const PIECE_BYTES: u64 = 256 << 10;
 
-/// What to do with files.
+/// The file commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FileCommand {
-    /// Give the cluster a sound file, for --fallback file:NAME; one of the same name is replaced
+    /// Upload an audio file for use with --fallback file:NAME, replacing any file with the same name
     #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac")]
     Put {
         /// MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB
         file: PathBuf,
-        /// What it is called in the cluster [default: the file's name]
+        /// Name to store the file under [default: the file's name]
         #[arg(long)]
         name: Option<String>,
     },
-    /// List the sound files, and whose fallback each is
+    /// List the audio files and the mounts that use them
     #[command(name = "list-files", after_help = "Example: radioctl list-files")]
     List,
-    /// Delete a sound file that is no mount's fallback
+    /// Delete an audio file that no mount uses
     #[command(name = "delete-file", after_help = "Example: radioctl delete-file night.flac")]
     Delete {
-        /// Its name
+        /// The file's name, as shown by list-files
         name: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
@@ -61,12 +61,12 @@ impl Session {
             FileCommand::Delete { name, .. } => {
                 let ask = async |mut admin: Admin| admin.delete_file(DeleteFileRequest { name: name.clone() }).await;
                 self.ask(&format!("delete-file {name}"), Effect::Changes, ask).await?;
-                Ok(self.done(|| format!("{} is deleted.\n", sanitize::line(name)), || json!({"deleted": name})))
+                Ok(self.done(|| format!("Deleted {}.\n", sanitize::line(name)), || json!({"deleted": name})))
             }
         }
     }
 
-    /// The time limit is each piece's.
+    /// Uploads a file in chunks. The timeout applies to each chunk separately.
     async fn put_file(&self, path: &Path, name: &str) -> Result<Outcome, CliError> {
         let unreadable = |error: std::io::Error| CliError::File { path: path.into(), reason: error.to_string() };
         let mut file = File::open(path).await.map_err(unreadable)?;
@@ -83,7 +83,9 @@ impl Session {
                 .upload;
         }
         let (shown, fallback) = (sanitize::line(name), shell::quote(format_args!("file:{name}")));
-        let said = || format!("The cluster has {shown}. To play it: radioctl edit-mount MOUNT --fallback {fallback}\n");
+        let said = || format!("Uploaded {shown}. To use it: radioctl edit-mount MOUNT --fallback {fallback}\n");
         Ok(self.done(said, || json!({"file": {"name": name, "bytes": total_bytes}})))
     }
 }
+
+//~ PIECE_BYTES>CHUNK_BYTES piece>chunk ask>call said>to_text listed>to_json own>default_name

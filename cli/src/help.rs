@@ -1,10 +1,10 @@
-//! Help: each command's has an example, and only its own options.
+//! Adds examples to each subcommand's help, and hides the global options there.
 
 use clap::{Command, CommandFactory};
 
 use crate::args::Args;
 
-/// For the commands that have none of their own. A command is shown all that begin with its words.
+/// Examples for commands that do not define their own. A command's help shows every example that starts with its name.
 const EXAMPLES: &[&str] = &[
     "status --watch",
     "status --all",
@@ -51,10 +51,10 @@ const EXAMPLES: &[&str] = &[
     "version",
 ];
 
-/// The command line, as its help shows it.
+/// The clap command used for printing help.
 pub(crate) fn command() -> Command {
     let mut all = Args::command();
-    // Only then do the commands have the global options.
+    // Building propagates the global options to the subcommands, where they can then be hidden.
     all.build();
     all.mut_subcommands(|command| with_examples(command, ""))
 }
@@ -68,7 +68,7 @@ fn with_examples(command: Command, above: &str) -> Command {
         help.push('\n');
     }
     command
-        .after_help(help + "The options of all commands: radioctl --help")
+        .after_help(help + "For global options, see radioctl --help")
         .mut_args(|option| if option.is_global_set() { option.hide(true) } else { option })
         .mut_subcommands(|below| with_examples(below, &words))
 }
@@ -101,3 +101,5 @@ mod tests {
         }
     }
 }
+
+//~ above>parent below>child the_examples_are_understood>examples_parse

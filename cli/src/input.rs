@@ -1,4 +1,4 @@
-//! A file that a command is given; `-` is standard input.
+//! Opens and reads input files. The path `-` means standard input.
 
 use std::{
     fs::File,
@@ -19,7 +19,7 @@ pub(crate) fn open(file: &Path) -> Result<Input, CliError> {
     Ok(Box::new(File::open(file).map_err(|error| unreadable(file, &error))?))
 }
 
-/// The whole file, unless it has more than `bytes_max`.
+/// Reads the whole file. Fails if it is larger than `bytes_max`.
 pub(crate) fn read(file: &Path, bytes_max: u64) -> Result<Vec<u8>, CliError> {
     input::read(open(file)?, bytes_max).map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {

@@ -1,4 +1,4 @@
-//! Who asks: a user's name and password for a token, which goes with every call. Passwords never come by the command line.
+//! Exchanges a user name and password for an auth token. Passwords are never accepted as command-line arguments.
 
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
@@ -22,7 +22,7 @@ const PASSWORD_BYTES_MAX: u64 = 4_096;
 /// The limit for a password file. Only its first line counts, but password managers put notes below it.
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// A user and its password.
+/// Login credentials. The `Debug` output omits the password.
 #[derive(Clone)]
 pub(crate) struct Login {
     user: String,
@@ -35,7 +35,7 @@ impl std::fmt::Debug for Login {
     }
 }
 
-/// Adds the token to calls, where there is one.
+/// Interceptor that adds the auth token, if any, to each request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bearer(Option<MetadataValue<Ascii>>);
 
@@ -49,7 +49,7 @@ impl Interceptor for Bearer {
 }
 
 impl Login {
-    /// From the options, then from the environment; `None` where no user is named.
+    /// Takes the credentials from the options or else the environment. Returns `None` if no user is specified.
     pub(crate) fn choose(args: LoginArgs, env: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, CliError> {
         let env = |name| env(name).filter(|value| !value.is_empty());
         let Some(user) = args.user.or_else(|| env("AUTORADIO_USER")) else { return Ok(None) };
@@ -61,23 +61,23 @@ impl Login {
         Ok(Some(Self { user, password }))
     }
 
-    /// User and password.
+    /// Returns `(user, password)`.
     pub(crate) fn into_parts(self) -> (String, String) {
         (self.user, self.password)
     }
 
-    /// The token; none where the cluster asks nobody who he is.
+    /// Requests an auth token. The `Bearer` is empty if the cluster has authentication disabled.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Response<Bearer>, Status> {
         let request = AuthenticateRequest { name: self.user.clone(), password: self.password.clone() };
         match AuthClient::new(channel).authenticate(request).await {
             Ok(reply) => {
                 let token = reply.into_inner().token.parse();
-                let token = token.map_err(|_| Status::internal("the server gave a token that cannot be sent"))?;
+                let token = token.map_err(|_| Status::internal("the server returned a malformed auth token"))?;
                 Ok(Response::new(Bearer(Some(token))))
             }
             Err(status) if status.code() == Code::FailedPrecondition => Ok(Response::new(Bearer::default())),
             Err(status) if status.code() == Code::InvalidArgument => {
-                Err(Status::unauthenticated(format!("{} and this password do not go together", self.user)))
+                Err(Status::unauthenticated(format!("wrong user name or password for {}", self.user)))
             }
             Err(status) => Err(status),
         }
@@ -88,17 +88,17 @@ fn from_file(path: &Path) -> Result<String, CliError> {
     let wrong = |reason: String| CliError::NoPassword(format!("{}: {reason}", path.display()));
     let text = input::read_text(path, FILE_BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
     let line = text.lines().next().unwrap_or_default();
-    if line.is_empty() { Err(wrong("its first line is empty".into())) } else { Ok(line.to_owned()) }
+    if line.is_empty() { Err(wrong("the first line is empty".into())) } else { Ok(line.to_owned()) }
 }
 
-/// Asks on a terminal, without showing what is typed.
+/// Prompts for the password on the terminal, without echo.
 fn ask(user: &str) -> Result<String, CliError> {
     if !io::stdin().is_terminal() {
-        let text = "give --password-file FILE or AUTORADIO_PASSWORD; there is no terminal to ask on";
+        let text = "there is no terminal to prompt on; use --password-file FILE or set AUTORADIO_PASSWORD";
         return Err(CliError::NoPassword(text.into()));
     }
     let mut stderr = io::stderr();
-    let asked = write!(stderr, "Password of {}: ", crate::sanitize::line(user));
+    let asked = write!(stderr, "Password for {}: ", crate::sanitize::line(user));
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let quiet = crossterm::terminal::enable_raw_mode().is_ok();
     let read = if quiet {
@@ -107,18 +107,18 @@ fn ask(user: &str) -> Result<String, CliError> {
         io::stdin().lock().take(PASSWORD_BYTES_MAX).lines().next().unwrap_or(Ok(String::new()))
     };
     if quiet {
-        // Nothing to do about a terminal that stays as it is.
+        // There is no remedy if the terminal cannot be restored.
         let _ = crossterm::terminal::disable_raw_mode();
         let _ = writeln!(stderr);
     }
     match read {
         Ok(password) if !password.is_empty() => Ok(password),
-        Ok(_) => Err(CliError::NoPassword("none was typed".into())),
+        Ok(_) => Err(CliError::NoPassword("nothing was entered".into())),
         Err(error) => Err(CliError::NoPassword(error.to_string())),
     }
 }
 
-/// A line from a terminal that passes on every key.
+/// Reads a line from a terminal in raw mode, handling backspace itself.
 fn raw_line() -> io::Result<String> {
     let (mut typed, mut byte) = (Vec::new(), [0]);
     let mut stdin = io::stdin().lock();
@@ -155,3 +155,5 @@ mod tests {
         assert!(Login::choose(LoginArgs::default(), |_| None).unwrap().is_none());
     }
 }
+
+//~ ask>prompt_password quiet>is_raw

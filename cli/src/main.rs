@@ -1,4 +1,8 @@
-//! `radioctl`: the administrator's command line of autoradio.
+//! `radioctl`, the command-line tool for administering an autoradio cluster.
+//!
+//! Most commands make one gRPC call to a node and print the response as text or JSON. Start with `args::Command`, which
+//! lists the commands, and `command::Session`, which runs them. Text output is built in `render`, and errors and their
+//! exit codes are in `error::CliError`.
 
 mod args;
 mod cluster_settings;
@@ -50,10 +54,10 @@ use crate::{
     render::Look,
 };
 
-/// Between two screens of `status --watch`.
+/// Refresh interval of `status --watch`.
 const WATCH: Duration = Duration::from_secs(2);
 
-/// Width of a terminal that does not tell.
+/// Width of a terminal that does not report one.
 const WIDTH: u16 = 80;
 
 fn main() -> ExitCode {
@@ -71,12 +75,12 @@ fn main() -> ExitCode {
     run(args).unwrap_or_else(|error| if is_check() { check_failed(&error) } else { report(&error, output) }).into()
 }
 
-/// Whether `check` is meant, also in a line that cannot be understood.
+/// Whether the subcommand is `check`, even if the rest of the command line is invalid.
 fn is_check() -> bool {
     Args::command().ignore_errors(true).try_get_matches().is_ok_and(|line| line.subcommand_name() == Some("check"))
 }
 
-/// Our code for a wrong command line is Nagios' for a dead service.
+/// Reports a failure of `check` itself as UNKNOWN. The usual exit code for a usage error, 2, means CRITICAL to Nagios.
 fn check_failed(error: &dyn std::error::Error) -> Exit {
     let outcome = ops::unknown(&redact::urls_in(&error.to_string()));
     let _ = print(&outcome.text);
@@ -86,7 +90,9 @@ fn check_failed(error: &dyn std::error::Error) -> Exit {
 fn run(args: Args) -> Result<Exit, CliError> {
     if let Command::Send(what) = &args.command {
         if args.server.is_some() || args.socket.is_some() {
-            return Err(CliError::Usage("send goes where encoders go, not to the admin's port: say --to HOST".into()));
+            return Err(CliError::Usage(
+                "send does not use --server or --socket: name the cluster with --to HOST".into(),
+            ));
         }
         return send::run(what, args.login, args.tls.cacert, args.output);
     }
@@ -110,22 +116,22 @@ fn run(args: Args) -> Result<Exit, CliError> {
         print(&outcome.text)?;
         Ok(outcome.exit)
     });
-    // A name that is still being looked up would keep the process beyond its time limit.
+    // A pending DNS lookup would otherwise keep the process alive past its timeout.
     runtime.shutdown_background();
     ended
 }
 
-/// Shows it again and again, until it is interrupted or nobody reads it any more.
+/// Repeats the command until the process is interrupted or standard output is closed.
 async fn watch(session: &Session, command: &Command) -> Result<Exit, CliError> {
     loop {
-        // The window may have another size by now.
+        // The terminal may have been resized.
         let session = Session { look: look(), ..session.clone() };
         let rows = screen::rows().filter(|_| session.output == Output::Table);
         let show = |text: &str| rows.map_or_else(|| print(text), |rows| print(&screen::redraw(text, rows)));
         match session.run(command).await {
             Ok(outcome) => show(&outcome.text)?,
             Err(error @ CliError::Usage(_)) => return Err(error),
-            // A node that restarts is what one watches for.
+            // Keep going, so that the user can watch a node restart.
             Err(error) => {
                 show("")?;
                 report(&error, session.output);
@@ -140,7 +146,7 @@ fn print(text: &str) -> Result<(), CliError> {
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(CliError::Output)
 }
 
-/// Says what went wrong; on standard error, which may be closed: there is nowhere else to say so.
+/// Prints the error to standard error and returns its exit code. A failure to print has nowhere to be reported.
 fn report(error: &CliError, output: Output) -> Exit {
     let exit = error.exit();
     if matches!(error, CliError::Output(error) if error.kind() == io::ErrorKind::BrokenPipe) {
@@ -161,14 +167,14 @@ fn failure(exit: Exit, message: &str, output: Output) -> String {
     }
 }
 
-/// A command line that makes no sense, or one that asks for help.
+/// Handles a clap error, which is either a usage error or a request for help or the version.
 fn misused(error: &clap::Error) -> Exit {
     if error.use_stderr() && wants_json(std::env::args()) {
         let message = error.to_string();
         let message = message.trim().trim_start_matches("error: ");
         let _ = writeln!(io::stderr(), "{}", failure(Exit::Usage, message, Output::Json));
     } else if error.use_stderr() {
-        // clap would repeat the wrong argument as it is.
+        // clap quotes the offending argument verbatim, including secrets and control characters.
         let _ = write!(io::stderr(), "{}", sanitize::lines(&redact::urls_in(&error.to_string())));
     } else {
         let _ = error.print();
@@ -176,14 +182,14 @@ fn misused(error: &clap::Error) -> Exit {
     if error.use_stderr() { Exit::Usage } else { Exit::Ok }
 }
 
-/// Whether JSON is asked for in a line that could not be understood.
+/// Whether a command line that failed to parse requests JSON output.
 fn wants_json(line: impl Iterator<Item = String>) -> bool {
     let line: Vec<_> = line.collect();
     let joined = line.iter().any(|word| matches!(word.as_str(), "-ojson" | "-o=json" | "--output=json"));
     joined || line.windows(2).any(|pair| matches!(pair[0].as_str(), "-o" | "--output") && pair[1] == "json")
 }
 
-/// What standard output can bear.
+/// Detects the width and colour support of standard output.
 fn look() -> Look {
     if !io::stdout().is_terminal() {
         return Look::default();
@@ -216,3 +222,5 @@ mod tests {
         }
     }
 }
+
+//~ WATCH>WATCH_INTERVAL WIDTH>DEFAULT_WIDTH misused>report_clap_error failure>format_error look#4>output_style ended>result errors_are_json_where_json_is_asked_for>errors_follow_the_output_format errors_do_not_repeat_the_secrets_of_a_url>errors_redact_url_secrets

@@ -1,4 +1,4 @@
-//! Who is a member, and what is kept: `node`, `backup`, `restore` and `raft`. By the daemon's socket only.
+//! The `node`, `backup`, `restore` and `raft` commands. All but `node list` require the admin socket.
 
 use std::{
     io::{self, IsTerminal, Read, Write},
@@ -30,44 +30,44 @@ use crate::{
     render::{self, Look},
 };
 
-/// One piece of a file that is sent.
+/// Chunk size for uploading a backup.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// Making and starting a cluster takes longer than other answers.
+/// Timeout of `restore` and `raft recover`, which have to create and start a cluster.
 const MAKING: Duration = Duration::from_secs(120);
 
-/// How long one piece of a backup may take.
+/// Timeout for transferring one chunk of a backup.
 const PIECE_LIMIT: Duration = Duration::from_secs(60);
 
-/// `node …`.
+/// Subcommands of `node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
-    /// List the nodes: who votes, who is silent, where they are reached
+    /// List the nodes with their roles, states and peer URLs
     #[command(visible_alias = "ls")]
     List,
-    /// Remove a node, dead or alive; refused where the others would lose their majority
+    /// Remove a running or dead node, unless that would leave the cluster without a majority
     #[command(visible_alias = "rm")]
     Remove {
         /// The node's name or id
         node: String,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Take this node out of its cluster: leadership and sources go elsewhere first
+    /// Remove this node from its cluster, after handing over its leadership and sources
     Leave {
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
-/// `raft …`.
+/// Subcommands of `raft`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RaftCommand {
-    /// Make a new cluster of what this node has, where the majority is lost for good
+    /// Create a new cluster from this node's data after the majority is permanently lost
     Recover {
-        /// The id of the cluster to give up; without it, what would be done is told
+        /// Id of the cluster to abandon; without this option, the command only shows what it would do
         #[arg(long, value_name = "CLUSTER-ID")]
         confirm: Option<String>,
     },
@@ -76,7 +76,7 @@ pub(crate) enum RaftCommand {
 type Keep = KeepClient<Channel>;
 
 impl Session {
-    /// `node …`; `remove` and `leave` are confirmed already.
+    /// Runs a `node` subcommand. The caller has already confirmed `remove` and `leave`.
     pub(crate) async fn node(&self, command: &NodeCommand) -> Result<Outcome, CliError> {
         match command {
             NodeCommand::List => self.list_nodes().await,
@@ -101,7 +101,6 @@ impl Session {
         Ok(self.done(|| render::nodes(&reply, self.look), nodes))
     }
 
-    /// `raft …`.
     pub(crate) async fn raft(&self, command: &RaftCommand) -> Result<Outcome, CliError> {
         let RaftCommand::Recover { confirm } = command;
         let _progress = progress::waiting("raft recover");
@@ -112,10 +111,11 @@ impl Session {
         Ok(self.done(|| render::recovery(&reply, look), || json::Recovery::from(reply.clone())))
     }
 
-    /// `backup`: the file goes to standard output.
+    /// Writes a backup to standard output.
     pub(crate) async fn backup(&self) -> Result<Outcome, CliError> {
         if io::stdout().is_terminal() {
-            let reason = "a backup is no text for a terminal: write it to a file, radioctl backup > autoradio.snapshot";
+            let reason =
+                "refusing to write a binary backup to a terminal; redirect it: radioctl backup > autoradio.snapshot";
             return Err(CliError::Usage(reason.into()));
         }
         let bar = progress::waiting("backup");
@@ -136,15 +136,16 @@ impl Session {
             }
         }
         if left != Some(0) {
-            return Err(CliError::Incomplete { what: "backup".into(), lacks: "its end" });
+            return Err(CliError::Incomplete { what: "backup".into(), lacks: "the end of the backup" });
         }
         Ok(Outcome { text: String::new(), exit: crate::exit::Exit::Ok })
     }
 
-    /// `restore FILE`.
+    /// Uploads a backup and waits for the new cluster to start.
     pub(crate) async fn restore(&self, file: &Path) -> Result<Outcome, CliError> {
         let what = format!("restore {}", file.display());
-        // Before connecting: the writer of a pipe may take its time to start, for example to ask for a passphrase.
+        // Read before connecting: the writer of a pipe may be slow to start, for example if it prompts for a
+        // passphrase.
         let first = read_piece(file, input::open(file)?).await?;
         let channel = self.target.connect_to_socket(&what, Instant::now() + MAKING).await?;
         let (mut keep, (pieces, sent)) = (KeepClient::new(channel), mpsc::channel(1));
@@ -155,7 +156,7 @@ impl Session {
             sleep(MAKING).await;
             Err(late(&what, Effect::Changes, MAKING))
         };
-        // The daemon answers as soon as it sees that the file is no backup.
+        // The daemon rejects an invalid backup without waiting for the upload to finish.
         let reply: RestoreReply = tokio::select! {
             reply = keep.restore(ReceiverStream::new(sent)) => {
                 reply.map_err(|status| failed(what.clone(), Effect::Changes, status))?.into_inner()
@@ -165,7 +166,7 @@ impl Session {
         Ok(self.done(|| render::restored(&reply), || json::Restored::from(reply.clone())))
     }
 
-    /// Connects by the socket and asks, all within the time limit.
+    /// Connects to the admin socket and makes one RPC. `limit` covers both steps.
     async fn ask_keep<T, F>(&self, what: &str, limit: Duration, call: impl FnOnce(Keep) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -180,7 +181,7 @@ impl Session {
     }
 }
 
-/// Sends a file, starting with the piece that has been read, until it ends or the daemon stops reading.
+/// Uploads a file, starting with the chunk already read, until the file ends or the daemon stops reading.
 async fn upload(
     file: &Path,
     first: (Input, Vec<u8>),
@@ -203,7 +204,7 @@ async fn upload(
     Ok(())
 }
 
-/// The next piece, which is empty at the end of the file.
+/// Reads the next chunk, which is empty at the end of the file.
 async fn read_piece(file: &Path, mut from: Input) -> Result<(Input, Vec<u8>), CliError> {
     let read = spawn_blocking(move || {
         let mut data = Vec::with_capacity(PIECE_BYTES);
@@ -216,3 +217,5 @@ async fn read_piece(file: &Path, mut from: Input) -> Result<(Input, Vec<u8>), Cl
 fn late(what: &str, effect: Effect, limit: Duration) -> CliError {
     CliError::TimedOut { what: what.into(), effect, limit }
 }
+
+//~ PIECE_BYTES>CHUNK_BYTES MAKING>CLUSTER_START_TIMEOUT PIECE_LIMIT>CHUNK_TIMEOUT ask>call ask_keep>call_keep pieces>chunks piece>chunk read_piece>read_chunk late>timed_out

@@ -1,4 +1,5 @@
-//! Reads the command line as it is meant: other programs' words for the same thing are understood, or hinted at.
+//! Parses the command line, accepting synonyms that other tools use (`ls`, `rm`, `members`) or suggesting the right
+//! command.
 
 use std::ffi::OsString;
 
@@ -9,7 +10,7 @@ use clap::{
 
 use crate::{args::Args, help};
 
-/// Words for the same verb.
+/// Groups of interchangeable verbs.
 const VERBS: [&[&str]; 5] = [
     &["list", "ls"],
     &["create", "add", "new"],
@@ -18,7 +19,7 @@ const VERBS: [&[&str]; 5] = [
     &["edit", "set", "update"],
 ];
 
-/// Other words for a command, and the verb that is meant where none follows.
+/// Each entry holds the synonyms, the command they stand for, and the default verb if none follows.
 const NOUNS: [(&[&str], &str, &str); 9] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
@@ -31,23 +32,23 @@ const NOUNS: [(&[&str], &str, &str); 9] = [
     (&["top", "watch"], "status", "--watch"),
 ];
 
-/// What is done in another way.
+/// Hints for unknown commands whose job is done some other way.
 const HINTS: [(&[&str], &str); 5] = [
-    (&["init", "join"], "clusters are made and joined by the daemon: autoradio-node init, autoradio-node join HOST"),
-    (&["start", "stop", "restart"], "the daemon is started and stopped by systemctl, as autoradio-node"),
+    (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
+    (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
     (&["kick"], "see radioctl source kick"),
     (&["snapshot", "export"], "see radioctl backup"),
 ];
 
-/// As [`Args::try_parse_from`].
+/// Like [`Args::try_parse_from`], but retries an unknown subcommand with its synonyms.
 pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
     let mut error = match exactly(line) {
         Err(error) if is_unknown(&error) => error,
         known => return known,
     };
     let word = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string).unwrap_or_default();
-    // The same word may be an option's value before that.
+    // The same word may appear earlier as an option's value.
     let is_it = |at: &usize| line[*at] == *word && Args::try_parse_from(&line[..=*at]).is_err_and(|it| is_unknown(&it));
     let Some(at) = (1..line.len()).find(is_it) else { return Err(error) };
     let next = line.get(at + 1).and_then(|next| next.to_str()).filter(|next| !next.starts_with(['-', '/']));
@@ -79,7 +80,7 @@ fn is_unknown(error: &clap::Error) -> bool {
     error.kind() == ErrorKind::InvalidSubcommand
 }
 
-/// What an unknown word may stand for, each with how many words that replaces.
+/// Candidate replacements for an unknown word, each with the number of arguments it replaces.
 fn meanings(word: &str, next: Option<&str>) -> Vec<(String, usize)> {
     let mut all: Vec<_> = synonyms(word).into_iter().map(|verb| (verb.to_owned(), 1)).collect();
     let (noun, verb, replaced) = match NOUNS.iter().find(|(words, ..)| words.contains(&word)) {
@@ -138,3 +139,5 @@ mod tests {
         }
     }
 }
+
+//~ exactly>parse_exact meanings>candidates is_it>is_unknown_word said>typed near_words_are_understood>synonyms_are_accepted others_are_hinted_at>unknown_commands_get_hints

@@ -1,13 +1,13 @@
-//! What a mount plays, as both the text and the JSON output show it.
+//! Derives what a mount is playing, for both text and JSON output.
 
 use autoradio_proto::admin::{MountInfo, Playing};
 
-/// Whether frames come in.
+/// Whether the mount is receiving audio.
 pub(crate) fn is_on_air(mount: &MountInfo) -> bool {
     !mount.origin.is_empty() && !mount.waiting
 }
 
-/// What the node reports. For a node of an earlier version, what its other fields imply.
+/// Returns what the node reports. Older nodes omit that field, so it is then inferred from the other fields.
 pub(crate) fn playing_of(mount: &MountInfo) -> Playing {
     mount.playing.clone().unwrap_or_else(|| {
         let (kind, name) = match (mount.fallback.as_str(), mount.dj.as_str()) {

@@ -1,4 +1,4 @@
-//! Users, auth and the audit log.
+//! The `user`, `auth` and `audit` commands.
 
 use std::future::Future;
 
@@ -19,17 +19,17 @@ use crate::{
 
 type People = PeopleClient<Connection>;
 
-/// A user, as JSON has it.
+/// JSON form of a user.
 #[derive(Debug, Serialize)]
 struct User {
     name: String,
     /// `owner`, `operator`, `viewer`, or the names of etcd's roles.
     roles: Vec<String>,
-    /// What an operator's mounts begin with.
+    /// Path prefixes of the mounts that an operator manages.
     prefixes: Vec<String>,
-    /// Whether it has a password; else it logs in by certificate only.
+    /// A user without a password can only log in with a client certificate.
     has_password: bool,
-    /// A new password, this once.
+    /// Present only when the password has just been generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
 }
@@ -42,7 +42,7 @@ struct OneUser {
 #[derive(Debug, Serialize)]
 struct Users {
     users: Vec<User>,
-    /// Whether clients on port 2379 must say who they are.
+    /// Whether clients on port 2379 must authenticate.
     auth_enabled: bool,
 }
 
@@ -51,11 +51,11 @@ struct Auth {
     auth_enabled: bool,
 }
 
-/// A change, as JSON has it.
+/// JSON form of an audit log entry.
 #[derive(Debug, Serialize)]
 struct Entry {
     seq: u64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     at_ms: u64,
     who: String,
     from: String,
@@ -109,7 +109,7 @@ impl Session {
                 let request = DeleteUserRequest { name: name.clone() };
                 let ask = async |mut people: People| people.delete_user(request).await;
                 self.ask_people(&format!("user delete {name}"), Effect::Changes, ask).await?;
-                let said = || format!("{} is deleted, and logged out everywhere.\n", sanitize::line(name));
+                let said = || format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
                 Ok(self.done(said, || json::Deleted { deleted: name.into() }))
             }
             UserCommand::ResetPassword { name, .. } => {
@@ -129,10 +129,10 @@ impl Session {
         self.ask_people(verb, Effect::Changes, ask).await?;
         let said = || {
             if enabled {
-                "Clients on port 2379 must say who they are: radioctl --user NAME, etcdctl --user NAME:PASSWORD.\n\
-                 The admin socket stays as it is. Users: radioctl user add NAME --role owner|operator|viewer\n"
+                "Authentication is enabled. Clients on port 2379 must log in: radioctl --user NAME, etcdctl --user NAME:PASSWORD.\n\
+                The admin socket is not affected. To add a user: radioctl user add NAME --role owner|operator|viewer\n"
             } else {
-                "Whoever reaches port 2379 may do everything there.\n"
+                "Authentication is disabled. Anyone who can reach port 2379 has full access.\n"
             }
         };
         Ok(self.done(|| said().into(), || Auth { auth_enabled: enabled }))
@@ -166,3 +166,5 @@ impl Session {
         self.within(what, effect, deadline, call(people)).await
     }
 }
+
+//~ ask>call ask_people>call_people said>to_text listed>to_json written>to_json given>non_empty

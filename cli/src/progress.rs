@@ -1,13 +1,13 @@
-//! Progress on standard error, where that is a terminal. It is wiped away when it is dropped.
+//! Progress indicators on standard error. They are drawn only on a terminal, and cleared when dropped.
 
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
-/// How often it is drawn while nothing moves, so that its times go on.
+/// Redraw interval, which keeps the elapsed time running while there is no progress.
 const TICK: Duration = Duration::from_millis(200);
 
-/// For what has no measure.
+/// Creates a spinner for a step of unknown length.
 pub(crate) fn waiting(what: &'static str) -> ProgressBar {
     let bar = ProgressBar::no_length().with_finish(ProgressFinish::AndClear);
     wait(&bar, what);
@@ -15,24 +15,24 @@ pub(crate) fn waiting(what: &'static str) -> ProgressBar {
     bar
 }
 
-/// What has no measure comes next.
+/// Turns `bar` into a spinner for a step of unknown length.
 pub(crate) fn wait(bar: &ProgressBar, what: &'static str) {
     bar.set_style(style("{spinner} {msg}, {elapsed}"));
     bar.set_message(what);
 }
 
-/// So many bytes of all are done.
+/// Shows progress in bytes.
 pub(crate) fn bytes(bar: &ProgressBar, done: u64, all: u64) {
     measure(bar, "{msg} {wide_bar} {bytes} of {total_bytes}", done, all);
 }
 
-/// So many things of all are done.
+/// Shows progress as a number of items.
 pub(crate) fn count(bar: &ProgressBar, done: u64, all: u64) {
     measure(bar, "{msg} {wide_bar} {pos} of {len}", done, all);
 }
 
 fn measure(bar: &ProgressBar, template: &str, done: u64, all: u64) {
-    // There is nothing to estimate by before it has moved.
+    // The remaining time cannot be estimated until there is some progress.
     bar.set_style(style(&format!("{template}{}", if done > 0 { ", about {eta} left" } else { "" })));
     bar.update(|state| {
         state.set_len(all);
@@ -41,5 +41,7 @@ fn measure(bar: &ProgressBar, template: &str, done: u64, all: u64) {
 }
 
 fn style(template: &str) -> ProgressStyle {
-    ProgressStyle::with_template(template).expect("the templates are those of this file")
+    ProgressStyle::with_template(template).expect("the templates in this file are valid")
 }
+
+//~ waiting>spinner wait>set_spinner all>total

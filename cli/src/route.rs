@@ -1,4 +1,4 @@
-//! Where listeners are sent, and why.
+//! The `route explain` command, which shows how listeners are assigned to nodes.
 
 use std::net::IpAddr;
 
@@ -11,19 +11,19 @@ use crate::{
     render,
 };
 
-/// A node, as JSON has it.
+/// JSON form of a candidate node.
 #[derive(Debug, Serialize)]
 struct Node {
     node: String,
-    /// Why it is not fit for new listeners.
+    /// Why the node is not eligible for new listeners.
     unfit: Option<String>,
-    /// Whether it takes in the mount's frames: such nodes come first.
+    /// Whether the node already receives the mount's frames. Such nodes are preferred.
     has_log: bool,
     /// The product of the policy's scores.
     score_percent: u32,
-    /// How many of a hundred listeners are sent there first.
+    /// Percentage of listeners for whom this node is the first choice.
     share_percent: u32,
-    /// Whether it has an address of the listener's kind.
+    /// Whether the node has an address in the listener's IP family.
     reachable: bool,
 }
 
@@ -55,3 +55,5 @@ impl Session {
         Ok(self.done(|| render::route(&reply, self.look), || Route::from(reply.clone())))
     }
 }
+
+//~ ask>call

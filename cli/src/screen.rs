@@ -1,4 +1,4 @@
-//! The screen that `status` fills.
+//! Terminal height and in-place redrawing for `status`.
 
 use std::io::{self, IsTerminal};
 
@@ -11,8 +11,8 @@ pub(crate) fn rows() -> Option<usize> {
     io::stdout().is_terminal().then(|| reported().unwrap_or(ROWS).into())
 }
 
-/// What draws a text over the last one, without flicker, on a terminal of so many rows. What does not fit is left out at the end:
-/// health and problems come first.
+/// Returns `text` with the escape sequences that draw it over the previous screen without flicker.
+/// Lines beyond `rows` are dropped from the end, because health and problems come first.
 pub(crate) fn redraw(text: &str, rows: usize) -> String {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     // The cursor takes the last row.
@@ -21,7 +21,7 @@ pub(crate) fn redraw(text: &str, rows: usize) -> String {
         lines.push(format!("… and {hidden} more lines: radioctl status --all"));
     }
     let lines: String = lines.iter().map(|line| format!("\u{1b}[K{line}\n")).collect();
-    // To the top left corner; long lines are not wrapped meanwhile; all below is erased.
+    // Move to the top left, draw with line wrapping off, then erase everything below.
     format!("\u{1b}[H\u{1b}[?7l{lines}\u{1b}[?7h\u{1b}[J")
 }
 
@@ -37,3 +37,5 @@ mod tests {
         }
     }
 }
+
+//~ ROWS>DEFAULT_ROWS it_never_scrolls>redraw_never_scrolls

@@ -1,4 +1,4 @@
-//! `radioctl send`: a source that loses nothing when its node dies.
+//! `radioctl send`: a source client that loses no audio when its node fails.
 
 use std::{
     fs::File,
@@ -27,35 +27,35 @@ use crate::{
     sanitize, tls,
 };
 
-/// What its help ends with.
+/// Text appended to the help of `send`.
 pub(crate) const HELP: &str = "\
-The mount's password is read from --password-file FILE or AUTORADIO_PASSWORD, or asked for. Its user is \"source\", \
-unless --user NAME or AUTORADIO_USER says another, such as a dj.
+The password comes from --password-file FILE, AUTORADIO_PASSWORD or a prompt. The user is \"source\" unless \
+--user NAME or AUTORADIO_USER names another, such as a DJ.
 
 Example: radioctl send /live.mp3 --to radio.example.org --listen 127.0.0.1:8000
 Example: ffmpeg -f alsa -i default -f mp3 - | radioctl send /live.mp3 --to https://radio.example.org";
 
-/// How often the line is looked at.
+/// How often the sender's status is polled.
 const SHOW_EVERY: Duration = Duration::from_millis(250);
-/// Into a journal it is written where something has changed, and so often while something is wrong.
+/// When the output is not a terminal, an ongoing problem is logged at most this often.
 const PROBLEM_EVERY: Duration = Duration::from_secs(10);
 
-/// What to send, and where.
+/// Arguments of `send`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct SendArgs {
     /// The mount's path
     mount: String,
-    /// MP3, AAC, Ogg, FLAC or WebM, sent as fast as it plays; - for standard input, which is the default
+    /// MP3, AAC, Ogg, FLAC or WebM file to send in real time; omit it or use - for standard input
     file: Option<PathBuf>,
-    /// The cluster's name, or a node's; several by commas. The others are learned from the first that answers
+    /// The cluster's domain, or a comma-separated list of nodes. The remaining nodes are discovered automatically
     #[arg(long, env = "AUTORADIO_TO", value_name = "[https://]HOST[:PORT]", default_value = "localhost")]
     to: String,
-    /// Take encoders here as an Icecast does, with the mount's password; such as 127.0.0.1:8000
+    /// Accept Icecast encoders on this address, such as 127.0.0.1:8000; they log in with the mount's password
     #[arg(long, value_name = "IP:PORT", conflicts_with = "file")]
     listen: Option<SocketAddr>,
 }
 
-/// Sends until the input ends, or a signal comes.
+/// Sends until the input ends or SIGINT or SIGTERM arrives.
 pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output: Output) -> Result<Exit, CliError> {
     let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let user = login.user.or_else(|| env("AUTORADIO_USER")).or_else(|| Some("source".into()));
@@ -66,7 +66,7 @@ pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output
     let (input, status) = (runtime.block_on(input(args))?, watch::Sender::default());
     let sent = std::thread::scope(|scope| {
         let ((_sends, ended), status) = (mpsc::channel::<()>(), &status);
-        // A terminal that is held up must not hold the sound up.
+        // Print on a separate thread, so that a blocked terminal cannot stall the audio.
         scope.spawn(move || Line::new(output).keep(status, &ended));
         runtime.block_on(async {
             let stop = CancellationToken::new();
@@ -76,7 +76,7 @@ pub(crate) fn run(args: &SendArgs, login: LoginArgs, ca: Option<PathBuf>, output
             }
         })
     });
-    // A pipe that is being read would keep the process.
+    // A blocked read from a pipe would otherwise keep the process alive.
     runtime.shutdown_background();
     sent.map(|()| Exit::Ok)
 }
@@ -91,13 +91,13 @@ async fn input(args: &SendArgs) -> Result<Input, CliError> {
             .map(Input::File)
             .map_err(|error| CliError::File { path: path.into(), reason: error.to_string() }),
         None if io::stdin().is_terminal() => {
-            Err(CliError::Usage("there is nothing to send: give a file, a pipe, or --listen 127.0.0.1:8000".into()))
+            Err(CliError::Usage("nothing to send: name a file, pipe audio in, or use --listen 127.0.0.1:8000".into()))
         }
         None => Ok(Input::File(io::stdin().as_fd().try_clone_to_owned().map_err(SendError::Input)?.into())),
     }
 }
 
-/// Ends only where signals cannot be had.
+/// Cancels `stop` on SIGINT or SIGTERM. Returns only if the signal handlers cannot be installed.
 async fn stop_on_signals(stop: &CancellationToken) -> io::Error {
     let (mut interrupt, mut terminate) = match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
         (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
@@ -110,7 +110,7 @@ async fn stop_on_signals(stop: &CancellationToken) -> io::Error {
     std::future::pending().await
 }
 
-/// The status: on a terminal one line that is drawn over, else a line for each change.
+/// Prints the sender's status: one line redrawn in place on a terminal, otherwise a new line for each change.
 struct Line {
     output: Output,
     is_screen: bool,
@@ -122,7 +122,7 @@ impl Line {
         Self { output, is_screen: output == Output::Table && io::stdout().is_terminal(), shown: None }
     }
 
-    /// Shows it until nobody can send to `ended` any more.
+    /// Keeps printing the status until the sender of `ended` is dropped.
     fn keep(mut self, status: &watch::Sender<Status>, ended: &mpsc::Receiver<()>) {
         while ended.recv_timeout(SHOW_EVERY) == Err(RecvTimeoutError::Timeout) {
             let now = status.value();
@@ -144,7 +144,7 @@ impl Line {
             Output::Table => sanitize::line(&status.to_string()) + "\n",
         };
         let mut out = io::stdout().lock();
-        // That nobody reads it takes no station off the air.
+        // A closed standard output must not stop the stream.
         let _unread = write!(out, "{text}{after}").and_then(|()| out.flush());
     }
 }
@@ -154,3 +154,5 @@ fn is_news(shown: &Status, ago: Duration, now: &Status) -> bool {
     let is_ill = !now.problem.is_empty() && (now.problem != shown.problem || now.behind_ms != shown.behind_ms);
     gist(shown) != gist(now) || (is_ill && ago >= PROBLEM_EVERY)
 }
+
+//~ SHOW_EVERY>POLL_INTERVAL PROBLEM_EVERY>PROBLEM_LOG_INTERVAL Line>StatusPrinter keep>run_until is_screen>is_tty is_news>should_log gist>summary is_ill>problem_changed

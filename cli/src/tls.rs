@@ -1,4 +1,4 @@
-//! TLS to a node's client port: which files, and what they are made into.
+//! Finds and loads the TLS files for connecting to a node's client port.
 
 use std::{
     io,
@@ -17,31 +17,31 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::{args::TlsArgs, error::CliError};
 
-/// Where certificates of one's own CA have always been, for the daemon and for this.
+/// Default paths of operator-supplied certificates, shared with the daemon.
 const OWN_CA: &str = "/etc/autoradio/etcd_ca.pem";
 const OWN_CERT: &str = "/etc/autoradio/etcd_client.pem";
 const OWN_KEY: &str = "/etc/autoradio/etcd_client.key";
 
-/// A node's own certificate and key, and the cluster's CA: what root has on a node.
+/// The node's certificate and key, and the cluster's CA. Root can use them when running radioctl on a node.
 const NODE: &str = "/var/lib/autoradio/tls/node.json";
 
-/// The files of TLS.
+/// Paths of the TLS files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Files {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) cert: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
-    /// Instead of all three, where nothing else is known.
+    /// The node's `node.json`, which replaces the other three files if no CA or certificate is configured.
     pub(crate) node: Option<PathBuf>,
 }
 
-/// What the files have.
+/// The parsed certificates and key.
 struct Material {
     ca: Vec<CertificateDer<'static>>,
     own: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
 }
 
-/// `node.json`: PEM in JSON.
+/// The contents of `node.json`. Each field holds PEM text.
 #[derive(serde::Deserialize)]
 struct NodeFile {
     ca: String,
@@ -50,7 +50,7 @@ struct NodeFile {
 }
 
 impl Files {
-    /// From the options, then from the environment, then those that are there.
+    /// Takes each path from the options, else from the environment, else from the default location if the file exists.
     pub(crate) fn choose(args: TlsArgs, env: impl Fn(&str) -> Option<String>) -> Self {
         let choose = |given: Option<PathBuf>, name: &str| {
             given.or_else(|| env(name).filter(|value| !value.is_empty()).map(PathBuf::from))
@@ -65,16 +65,16 @@ impl Files {
         Self { ca, cert, key, node }
     }
 
-    /// What connections are made with.
+    /// Loads the files and builds a TLS connector.
     pub(crate) fn connector(&self) -> Result<TlsConnector, CliError> {
         let Some(ca) = self.ca.as_ref().or(self.node.as_ref()) else {
             return Err(CliError::Usage(format!(
-                "https:// needs the CA of the server's certificate: give --cacert FILE, or put it at {OWN_CA}"
+                "https:// requires a CA certificate to verify the server: pass --cacert FILE, or install it as {OWN_CA}"
             )));
         };
         let unfit = |error: rustls::Error| CliError::TlsFile {
             path: self.cert.as_ref().unwrap_or(ca).clone(),
-            reason: format!("it cannot be used: {error}"),
+            reason: format!("invalid certificate or key: {error}"),
         };
         let material = self.read(ca)?;
         let mut roots = RootCertStore::empty();
@@ -89,7 +89,7 @@ impl Files {
             None => builder.with_no_client_auth(),
             Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(unfit)?,
         };
-        // Under a name, a node may show its public certificate, which is not of the cluster's CA.
+        // Given SNI, a node may present its public HTTPS certificate, which the cluster's CA did not sign.
         config.enable_sni = self.node.is_none();
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(TlsConnector::from(Arc::new(config)))
@@ -106,13 +106,13 @@ impl Files {
         let own = match (&self.cert, &self.key) {
             (None, None) => None,
             (Some(cert), Some(key)) => Some((certificates(&read(cert)?, cert)?, private_key(&read(key)?, key)?)),
-            _ => return Err(CliError::Usage("--cert and --key go together: give both or none".into())),
+            _ => return Err(CliError::Usage("--cert and --key must be used together".into())),
         };
         Ok(Material { ca: certificates(&read(ca)?, ca)?, own })
     }
 }
 
-/// Begins TLS on a connection to `host`, which the server's certificate must name.
+/// Performs the TLS handshake. The server's certificate must be valid for `host`.
 pub(crate) async fn begin(connector: &TlsConnector, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
     connector.connect(name, stream).await
@@ -121,11 +121,11 @@ pub(crate) async fn begin(connector: &TlsConnector, host: &str, stream: TcpStrea
 fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     input::read_file(path, input::PEM_BYTES_MAX).map_err(|error| {
         let hint = if error.kind() == io::ErrorKind::PermissionDenied { "; try sudo" } else { "" };
-        CliError::TlsFile { path: path.into(), reason: format!("it cannot be read: {error}{hint}") }
+        CliError::TlsFile { path: path.into(), reason: format!("cannot read the file: {error}{hint}") }
     })
 }
 
-/// The certificates in a file.
+/// Reads all certificates from a PEM file.
 pub(crate) fn certificates_in(path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
     certificates(&read(path)?, path)
 }
@@ -133,14 +133,14 @@ pub(crate) fn certificates_in(path: &Path) -> Result<Vec<CertificateDer<'static>
 fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, CliError> {
     let wrong = |reason: String| CliError::TlsFile { path: path.into(), reason };
     let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let all = all.map_err(|error| wrong(format!("its certificates cannot be read: {error}")))?;
-    if all.is_empty() { Err(wrong("there is no certificate in it (PEM)".into())) } else { Ok(all) }
+    let all = all.map_err(|error| wrong(format!("cannot parse the certificates: {error}")))?;
+    if all.is_empty() { Err(wrong("no certificate in PEM format found".into())) } else { Ok(all) }
 }
 
 fn private_key(pem: &[u8], path: &Path) -> Result<PrivateKeyDer<'static>, CliError> {
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| CliError::TlsFile {
         path: path.into(),
-        reason: format!("there is no private key in it (PEM, without a passphrase): {error}"),
+        reason: format!("no unencrypted private key in PEM format found: {error}"),
     })
 }
 
@@ -162,10 +162,12 @@ mod tests {
         let error = |files: Files| files.connector().err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error(Files::default()).contains("--cacert"));
         let missing = error(Files { ca: Some("/nonexistent/ca".into()), ..Files::default() });
-        assert!(missing.starts_with("/nonexistent/ca: it cannot be read"), "{missing}");
+        assert!(missing.starts_with("/nonexistent/ca: cannot read the file"), "{missing}");
         let none = error(Files { ca: Some("/dev/null".into()), ..Files::default() });
         assert!(none.contains("no certificate"), "{none}");
         let node = error(Files { node: Some("/dev/null".into()), ..Files::default() });
         assert!(node.starts_with("/dev/null: "), "{node}");
     }
 }
+
+//~ Files>TlsFiles OWN_CERT>DEFAULT_CERT OWN_KEY>DEFAULT_KEY OWN_CA>DEFAULT_CA NODE>NODE_FILE begin>handshake unfit>invalid own#0>identity own#1>if_exists own#7>identity own#9>identity options_come_before_the_environment>options_override_the_environment what_is_missing_is_named>errors_name_the_missing_file

@@ -1,4 +1,4 @@
-//! Tokens, and the change to TLS.
+//! The `token` and `cluster secure` commands.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -23,12 +23,12 @@ use crate::{
     render, sanitize,
 };
 
-/// How often it is looked at how far the change to TLS is.
+/// How often `cluster secure` polls for progress.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 type Trust = TrustClient<Channel>;
 
-/// A token, as JSON has it.
+/// JSON form of a join token.
 #[derive(Debug, Serialize)]
 struct Token {
     /// Hexadecimal.
@@ -37,11 +37,11 @@ struct Token {
     role: String,
     /// `open`, `used`, `expired` or `revoked`.
     state: String,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     made_ms: u64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     ends_ms: u64,
-    /// Name of the node.
+    /// Name of the node that joined with the token.
     used_by: Option<String>,
 }
 
@@ -66,7 +66,7 @@ struct Revoked<'a> {
 struct Secured {
     /// Whether plain connections are refused.
     secured: bool,
-    /// Names of the members that are not reached by TLS yet.
+    /// Names of the members that have not switched to TLS yet.
     waiting_for: Vec<String>,
 }
 
@@ -91,7 +91,7 @@ impl Session {
                 let request = RevokeTokenRequest { id: id.clone() };
                 let ask = async |mut trust: Trust| trust.revoke_token(request).await;
                 self.ask_socket("token revoke", Effect::Changes, ask).await?;
-                Ok(self.done(|| "The token is revoked.\n".into(), || Revoked { revoked: id }))
+                Ok(self.done(|| "Revoked the token.\n".into(), || Revoked { revoked: id }))
             }
         }
     }
@@ -102,12 +102,14 @@ impl Session {
         let ask = async |mut trust: Trust| trust.create_token(request).await;
         let what = "token create";
         let CreateTokenReply { token, info, host } = self.ask_socket(what, Effect::Changes, ask).await?;
-        let info = info.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's number" })?;
+        let info = info.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's id" })?;
         if io::stdout().is_terminal() {
-            // Beside the word itself, which may go into a file.
+            // The hint goes to standard error, so that standard output holds only the token.
             let host = shell::quote(&host);
             let valid = duration::show(ttl);
-            let hint = format!("Lets one node in, once, within {valid}. There: autoradio-node join {host}");
+            let hint = format!(
+                "This token admits one node and expires in {valid}. On the new node, run: autoradio-node join {host}"
+            );
             let _ = writeln!(io::stderr(), "{hint}");
         }
         Ok(self.done(
@@ -131,7 +133,7 @@ impl Session {
             }
             let news = [waiting_for, advice].concat();
             if news != told {
-                // Progress is for people; there is nowhere to say that it could not be told.
+                // Progress is informational, and a failure to print it has nowhere to be reported.
                 let _ = writeln!(io::stderr(), "waiting for: {}", sanitize::line(&news.join("; ")));
                 told = news;
             }
@@ -139,7 +141,7 @@ impl Session {
         }
     }
 
-    /// As [`Session::ask`], by the daemon's socket only.
+    /// Like [`Session::call`], for `Trust` RPCs, which require the admin socket.
     async fn ask_socket<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Trust) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -156,15 +158,15 @@ impl Session {
 
 fn secured(members: u32) -> String {
     format!(
-        "All {members} nodes speak TLS with one another; plain connections are refused.\n\
-         Next: radioctl token create, to let another node join.\n"
+        "All {members} nodes now use TLS with each other; plain connections are refused.\n\
+        To add another node: radioctl token create\n"
     )
 }
 
 fn not_yet(waiting_for: &[String], advice: &[String], wait: Duration) -> String {
     let mut text = format!(
-        "Not all nodes within {}: waiting for {}. Both ways are open until then; it goes on by itself as soon as they have \
-         changed.\n",
+        "Timed out after {} waiting for {}. Both plain and TLS connections are accepted for now; the switch completes \
+        automatically once every node uses TLS.\n",
         duration::show(wait),
         sanitize::line(&waiting_for.join(", "))
     );
@@ -185,3 +187,5 @@ mod tests {
         assert!(text.contains("waiting for host3.") && text.ends_with("start autoradio-node there.\n"), "{text}");
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL Made>NewToken Revoked>RevokeOutput Secured>SecureOutput ask>call ask_socket>call_trust listed>to_json told>last_progress news>progress late>timed_out not_yet>timeout_message who_holds_a_change_up_is_named_with_what_to_do>timeout_names_pending_nodes_and_advice

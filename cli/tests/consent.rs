@@ -44,7 +44,7 @@ fn run(command: &str, input: impl Into<Stdio>) -> Outcome {
     }
 }
 
-/// A pipe, a socket and a file, each of which holds `text` and then ends.
+/// Returns a pipe, a socket and a file, each containing `text` followed by EOF.
 fn inputs(text: &str) -> [File; 3] {
     let (pipe, mut pipe_writer) = io::pipe().expect("a pipe");
     let (socket, mut socket_writer) = UnixStream::pair().expect("a socket pair");
@@ -74,7 +74,7 @@ fn closed_input_is_no_answer() {
     let script = r#""$0" delete-mount /x.mp3 --socket /nonexistent/admin.sock <&-"#;
     let output = Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_radioctl")]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr);
-    assert!(text.starts_with("radioctl: no socket"), "it goes ahead, and prints no prompt: {text}");
+    assert!(text.starts_with("radioctl: no socket"), "the command should run without a prompt: {text}");
 }
 
 #[test]
@@ -106,3 +106,5 @@ fn later_commands_need_an_explicit_yes() {
         }
     }
 }
+
+//~ WentAhead>Proceeded

@@ -1,4 +1,4 @@
-//! Input that never ends is refused, by a radioctl that has 1 GB of address space.
+//! radioctl rejects endless input. It runs with 1 GB of address space here, so an unbounded read would crash it.
 
 use std::{fs::File, process::Command};
 
@@ -20,8 +20,10 @@ fn endless_input_is_refused_with_its_limit() {
             .env("AUTORADIO_ADMIN_SOCKET", "/nonexistent/admin.sock")
             .stdin(File::open("/dev/zero").expect("the device exists"))
             .output()
-            .expect("it runs");
+            .expect("radioctl runs");
         let text = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.code() == Some(code) && text.contains(said), "{arguments}: {} {text}", output.status);
     }
 }
+
+//~ said>expected

@@ -24,7 +24,7 @@ enum State {
 }
 
 impl State {
-    /// Its word, and that exit code of radioctl's which has Nagios' number for it.
+    /// The Nagios label, and the `Exit` variant that has the same number as the Nagios exit code.
     fn told(self) -> (&'static str, Exit) {
         match self {
             Self::Ok => ("OK", Exit::Ok),
@@ -35,12 +35,12 @@ impl State {
     }
 
     fn line(self, text: &str, figures: &str) -> String {
-        // A bar begins the figures.
+        // In plugin output, `|` starts the performance data.
         format!("AUTORADIO {} - {}{figures}\n", self.told().0, sanitize::line(text).replace('|', "/"))
     }
 }
 
-/// The check itself failed, which says nothing of the cluster.
+/// The outcome when the check itself fails, which says nothing about the cluster's health.
 pub(crate) fn unknown(why: &str) -> Outcome {
     Outcome { text: State::Unknown.line(why.lines().next().unwrap_or_default(), ""), exit: State::Unknown.told().1 }
 }
@@ -67,12 +67,12 @@ impl Session {
     }
 }
 
-/// The state, the reasons for it, and performance data.
+/// Returns the plugin state, the message and the performance data.
 fn judge(reply: &StatusReply, mounts: &[String]) -> (State, String, String) {
     let of_mount = |name: &String| match reply.mounts.iter().find(|mount| mount.name == *name) {
-        None => Some((State::Critical, format!("There is no mount {name}."))),
+        None => Some((State::Critical, format!("Mount {name} does not exist."))),
         Some(mount) if !is_on_air(mount) => Some((State::Critical, format!("{name} is not on air."))),
-        Some(mount) if !mount.fallback.is_empty() => Some((State::Warning, format!("{name} plays its fallback."))),
+        Some(mount) if !mount.fallback.is_empty() => Some((State::Warning, format!("{name} is playing its fallback."))),
         Some(_) => None,
     };
     let (states, mut reasons): (Vec<_>, Vec<_>) = mounts.iter().filter_map(of_mount).unzip();
@@ -124,3 +124,5 @@ mod tests {
         assert_eq!(judge(&reply, &["/live.ogg".into()]).0, State::Warning);
     }
 }
+
+//~ told>label_and_exit judge>evaluate figures>perfdata ask>call the_gravest_state_counts_by_nagios_numbers>worst_state_sets_the_nagios_exit_code

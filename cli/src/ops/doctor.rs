@@ -1,4 +1,4 @@
-//! `doctor`. The nodes examine and judge; this asks.
+//! The `doctor` command. The nodes run the checks; radioctl only prints the findings.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ use crate::{
 
 impl Session {
     pub(super) async fn doctor(&self, resolver: Option<IpAddr>) -> Result<Outcome, CliError> {
-        let _progress = progress::waiting("examining all nodes");
+        let _progress = progress::waiting("checking all nodes");
         let request = DoctorRequest { resolver: resolver.map(|ip| ip.to_string()).unwrap_or_default() };
         let ask = async |mut ops: Ops| ops.doctor(request).await;
         let DoctorReply { findings, links } = self.ask_ops("doctor", Effect::Reads, ask).await?;
@@ -35,3 +35,5 @@ impl Session {
         Ok(Outcome { exit, ..self.done(|| render::findings(&findings, self.look), all) })
     }
 }
+
+//~ ask>call

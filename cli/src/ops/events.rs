@@ -1,4 +1,4 @@
-//! `events`: a line for each on standard output; what is to be said about them on standard error.
+//! The `events` command. Prints one line per event to standard output, and notices to standard error.
 
 use std::{
     io::{self, Write},
@@ -18,11 +18,11 @@ use crate::{
     json, render, sanitize,
 };
 
-/// Between two tries at a node that is away: as often as `status --watch` asks.
+/// Delay between reconnection attempts. The same as the refresh interval of `status --watch`.
 const AGAIN: Duration = Duration::from_secs(2);
 
 impl Session {
-    /// Until it is interrupted, or may look no more. It outlasts a restart of its node.
+    /// Streams events until interrupted or until access is denied. Reconnects if the node restarts.
     pub(super) async fn events(&self, only: &[String], mount: Option<&str>) -> Result<Outcome, CliError> {
         let is_wanted = |event: &Value| {
             (only.is_empty() || only.iter().any(|kind| event["event"] == *kind))
@@ -38,7 +38,7 @@ impl Session {
                     Err(_) => say(&notice)?,
                 }
             }
-            say("the connection has ended; events are missed until it is back")?;
+            say("connection lost; reconnecting (events in the meantime will be missed)")?;
             events = loop {
                 tokio::time::sleep(AGAIN).await;
                 match self.follow().await {
@@ -57,3 +57,5 @@ impl Session {
 fn say(notice: &str) -> Result<(), CliError> {
     writeln!(io::stderr(), "radioctl: {}", sanitize::line(notice)).map_err(CliError::Output)
 }
+
+//~ AGAIN>RECONNECT_DELAY say>print_notice follow>subscribe followed>result

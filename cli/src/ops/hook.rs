@@ -1,4 +1,4 @@
-//! `hook`: URLs that are told of events.
+//! The `hook` command, which manages webhooks.
 
 use std::path::Path;
 
@@ -18,19 +18,19 @@ const URL_INPUT_BYTES_MAX: u64 = 4 << 10;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HookCommand {
-    /// Have each event of a kind posted to a URL, as JSON, by one node
+    /// Add a webhook; one node POSTs each matching event to the URL as JSON
     Add {
-        /// What it is told of
+        /// The type of event to send
         #[arg(value_parser = EVENTS)]
         event: String,
-        /// Where the POST goes; - to read it from standard input, where it has a secret
+        /// The URL to POST to; use - to read it from standard input if it contains a secret
         url: String,
     },
-    /// List the hooks
+    /// List the webhooks
     List,
-    /// Delete a hook
+    /// Delete a webhook
     Delete {
-        /// Its number, as listed
+        /// The webhook's id, as shown by hook list
         id: u64,
     },
 }
@@ -59,7 +59,7 @@ impl Session {
                 return Ok(self.done(|| render::hooks(&hooks, self.look), all));
             }
         };
-        let said = || sanitize::line(&format!("Hook {} is {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
+        let said = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
         Ok(self.done(said, || json!({"hook": object(&hook)})))
     }
 }
@@ -67,3 +67,5 @@ impl Session {
 fn object(hook: &HookInfo) -> Value {
     json!({"id": hook.id, "event": hook.event, "url": hook.url})
 }
+
+//~ ask>call said>to_text object>hook_json

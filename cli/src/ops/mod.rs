@@ -1,4 +1,4 @@
-//! Running a cluster from day to day: `doctor`, `check`, `apply`, `import`, `events` and `hook`.
+//! Day-to-day operations: `doctor`, `check`, `apply`, `import`, `events` and `hook`.
 
 mod apply;
 mod check;
@@ -22,66 +22,66 @@ use crate::{
     error::{CliError, Effect},
 };
 
-/// The events there are.
+/// All event types.
 const EVENTS: [&str; 7] = ["source-up", "source-down", "title", "listener-in", "listener-out", "node-down", "node-up"];
 
-/// The least that is waited for what asks the outside, or hashes many passwords.
+/// Minimum timeout for commands that query external servers or hash many passwords.
 const LONG: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OpsCommand {
-    /// Examine delegation, ports, clocks, file limits, programs, certificates and disks; says how to mend each
+    /// Check DNS delegation, ports, clocks, file limits, programs, certificates and disks, and suggest fixes
     Doctor {
-        /// The resolver that stands for the outside [default: the node's own]
+        /// DNS resolver used to check the delegation from outside [default: the node's resolver]
         #[arg(long, value_name = "ADDRESS")]
         resolver: Option<IpAddr>,
     },
-    /// One line for Nagios or Icinga; exits with 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN
+    /// Run as a Nagios or Icinga plugin; exits with 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN
     Check {
-        /// A mount that has to be on air; repeatable
+        /// A mount that must be on air (can be repeated)
         #[arg(long, value_name = "MOUNT", value_delimiter = ',')]
         mount: Vec<String>,
     },
-    /// Make the mounts what a file says, and show the difference
+    /// Create and update mounts to match a TOML file, and show the changes
     #[command(after_help = mounts_file::HELP)]
     Apply {
-        /// The mounts, in TOML; - for standard input
+        /// The TOML file, or - for standard input
         #[arg(short, long)]
         file: PathBuf,
-        /// Check it and show the difference, but change nothing
+        /// Validate the file and show the changes without applying them
         #[arg(long)]
         dry_run: bool,
-        /// Delete the mounts that the file does not name
+        /// Delete mounts that are not in the file
         #[arg(long)]
         prune: bool,
-        /// Do not ask before --prune
+        /// Do not ask for confirmation of --prune
         #[arg(short, long)]
         yes: bool,
     },
-    /// Take over the mounts, relays and source passwords of Icecast 2.4 or 2.5; mounts that exist stay as they are
+    /// Import mounts, relays and source passwords from Icecast 2.4 or 2.5; existing mounts are not changed
     Import {
-        /// Icecast's configuration; - for standard input
+        /// The Icecast configuration file, or - for standard input
         file: PathBuf,
-        /// A mount that encoders use though the file does not name it; repeatable
+        /// Also create this mount, which encoders use but the file does not list (can be repeated)
         #[arg(long, value_name = "MOUNT")]
         mount: Vec<String>,
-        /// A mount to leave out; repeatable
+        /// Skip this mount (can be repeated)
         #[arg(long, value_name = "MOUNT")]
         except: Vec<String>,
-        /// Show what would be made, but change nothing
+        /// Show what would be imported without changing anything
         #[arg(long)]
         dry_run: bool,
     },
-    /// Show what happens on all nodes, as it happens
+    /// Follow live events from all nodes
     Events {
-        /// Only these
+        /// Show only these types of event
         #[arg(value_name = "EVENT", value_parser = EVENTS)]
         only: Vec<String>,
-        /// Only those of this mount
+        /// Show only events of this mount
         #[arg(long)]
         mount: Option<String>,
     },
-    /// URLs that are sent a POST for each event
+    /// Manage webhooks, which receive events by HTTP POST
     #[command(subcommand)]
     Hook(HookCommand),
 }
@@ -101,7 +101,7 @@ impl Session {
         }
     }
 
-    /// Connects and asks, all within the time limit.
+    /// Connects and makes one `Ops` RPC. The session's timeout covers both steps.
     async fn ask_ops<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Ops) -> F) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -111,3 +111,5 @@ impl Session {
         self.within(what, effect, deadline, call(ops)).await
     }
 }
+
+//~ LONG>SLOW_COMMAND_TIMEOUT ask_ops>call_ops operate>run_ops patient>long_session

@@ -188,7 +188,7 @@ mod tests {
             ("```toml\n['/a']\n```", "code fence"),
             ("[live]", "live is no mount"),
             ("['/a']\ntitel = 'x'", "/a: there is no setting titel; there are burst"),
-            ("['/a']\nhold = 30", "a unit is missing"),
+            ("['/a']\nhold = 30", "missing unit"),
             ("['/a']\ntranscode = { codec = 'mp3' }", "source"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();

@@ -1,4 +1,4 @@
-//! Who may send to a mount.
+//! Text output of the `dj` commands.
 
 use autoradio_proto::admin::{DjInfo, MountInfo};
 use autoradio_text::shell;
@@ -11,28 +11,25 @@ use super::{
 };
 use crate::sanitize;
 
-/// A new dj, with what his encoder needs.
+/// Describes a new DJ, including the settings for their encoder.
 pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
     let (name, path) = (sanitize::line(&dj.name), sanitize::line(&mount.name));
     let own = MountInfo { username: dj.name.clone(), ..mount.clone() };
     let lost = format!(
-        "radioctl dj delete {} {}, then create the dj again",
+        "radioctl dj delete {} {}, then create the DJ again",
         shell::quote(&mount.name),
         shell::quote(&dj.name)
     );
-    format!("{name} may send to {path}{}.\n{}", times(dj), encoder(&own, password, &lost))
+    format!("{name} can stream to {path}{}.\n{}", times(dj), encoder(&own, password, &lost))
 }
 
-/// All who may send to a mount besides its own user.
+/// The table of a mount's DJs.
 pub(crate) fn djs(mount: &str, djs: &[DjInfo], look: Look) -> String {
     if djs.is_empty() {
-        return format!(
-            "Only the mount's own user sends to it. Add somebody: radioctl dj create {} NAME\n",
-            shell::quote(mount)
-        );
+        return format!("This mount has no DJs. To add one: radioctl dj create {} NAME\n", shell::quote(mount));
     }
     let columns =
-        [("DJ", Column::Text), ("PRIORITY", Column::Number), ("MAY SEND", Column::Text), ("ON AIR", Column::Text)];
+        [("DJ", Column::Text), ("PRIORITY", Column::Number), ("SCHEDULE", Column::Text), ("ON AIR", Column::Text)];
     let row = |dj: &DjInfo| {
         let times = times(dj);
         let times = if times.is_empty() { "always" } else { times.trim() };
@@ -57,10 +54,12 @@ mod tests {
         let anna = DjInfo { name: "anna".into(), priority: 10, on_air: true, ..DjInfo::default() };
         let ben = DjInfo { name: "ben".into(), until_ms: Some(1_795_892_430_000), ..DjInfo::default() };
         insta::assert_snapshot!(djs("/a", &[anna, ben], Look::default()), @r"
-        DJ    PRIORITY  MAY SEND                    ON AIR
+        DJ    PRIORITY  SCHEDULE                    ON AIR
         anna        10  always                      yes
         ben          0  until 2026-11-28T19:00:30Z
         ");
         assert!(djs("/a", &[], Look::default()).contains("dj create /a NAME"));
     }
 }
+
+//~ look>style a_list>list_shows_priority_and_schedule lost>reset_hint

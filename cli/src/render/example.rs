@@ -1,4 +1,4 @@
-//! Replies for tests.
+//! Example replies for the rendering tests.
 
 use autoradio_proto::admin::{MountInfo, MountSettings, NodeInfo, Playing, StatusReply};
 
@@ -25,7 +25,7 @@ fn playing(kind: &str, for_s: u64, reason: &str) -> Playing {
     Playing { kind: kind.into(), since_ms, for_s, reason: reason.into(), ..Playing::default() }
 }
 
-/// A mount that nobody sends to.
+/// A mount without a source.
 pub(crate) fn mount(name: &str) -> MountInfo {
     let url = format!("http://radio.example.org{name}");
     MountInfo {
@@ -39,7 +39,7 @@ pub(crate) fn mount(name: &str) -> MountInfo {
     }
 }
 
-/// A mount on air with settings.
+/// A mount that is on air and has non-default settings.
 pub(crate) fn on_air() -> MountInfo {
     let settings = MountSettings {
         burst_ms: Some(2_000),
@@ -67,7 +67,7 @@ pub(crate) fn on_air() -> MountInfo {
     }
 }
 
-/// Three nodes, two mounts.
+/// A healthy cluster with three nodes and two mounts.
 pub(crate) fn healthy() -> StatusReply {
     let talk = MountInfo {
         origin: "host1".into(),
@@ -102,7 +102,7 @@ pub(crate) fn impaired() -> StatusReply {
     StatusReply { mounts: vec![fallback, MountInfo { playing: Some(failed), ..mount("/relay.mp3") }], ..healthy() }
 }
 
-/// A silent node, a crashed Icecast.
+/// A cluster with an unreachable node and a crashed Icecast.
 pub(crate) fn degraded() -> StatusReply {
     let mut reply = healthy();
     reply.health = "degraded".into();
@@ -112,13 +112,14 @@ pub(crate) fn degraded() -> StatusReply {
     reply.nodes[2].icecast = "crashed, again in 8 s".into();
     reply.mounts[0].origin = "host3".into();
     reply.problems = vec![
-        "host2 was not heard for 98 s. Start autoradio-node there, or remove it if it is gone for good.".into(),
+        "host2 has been unreachable for 98 s. Start autoradio-node there, or remove the node if it is gone for good."
+            .into(),
         "Icecast on host3 is not running: crashed, again in 8 s. The node's own port serves all the same.".into(),
     ];
     reply
 }
 
-/// One of three is left.
+/// A cluster in which only one of three nodes is reachable.
 pub(crate) fn no_majority() -> StatusReply {
     let mut reply = healthy();
     reply.health = "unavailable".into();
@@ -138,7 +139,7 @@ pub(crate) fn no_majority() -> StatusReply {
     reply
 }
 
-/// A node of its own, without a domain.
+/// A single-node cluster without a domain.
 pub(crate) fn alone() -> StatusReply {
     StatusReply {
         domain: String::new(),
@@ -150,7 +151,7 @@ pub(crate) fn alone() -> StatusReply {
     }
 }
 
-/// Titles that are long, wide or hostile.
+/// A cluster whose titles are long, use wide characters or contain escape sequences.
 pub(crate) fn wide() -> StatusReply {
     let mut reply = healthy();
     reply.mounts[0].title =
@@ -160,3 +161,5 @@ pub(crate) fn wide() -> StatusReply {
     reply.mounts.push(MountInfo { title: "short".into(), ..mount(&long) });
     reply
 }
+
+//~ alone>single_node

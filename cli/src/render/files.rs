@@ -1,4 +1,4 @@
-//! Sound files for fallbacks.
+//! Text output of `list-files`.
 
 use autoradio_proto::admin::FileInfo;
 
@@ -7,10 +7,10 @@ use super::{
     table::{Column, table},
 };
 
-/// All files.
+/// The table of fallback audio files.
 pub(crate) fn files(files: &[FileInfo], look: Look) -> String {
     if files.is_empty() {
-        return "There are no files. Add one: radioctl put-file night.mp3\n".into();
+        return "No files. To upload one: radioctl put-file night.mp3\n".into();
     }
     let row = |file: &FileInfo| {
         let state =
@@ -18,6 +18,8 @@ pub(crate) fn files(files: &[FileInfo], look: Look) -> String {
         let mounts: Vec<_> = file.mounts.iter().map(state).collect();
         vec![file.name.clone(), file.bytes.div_ceil(1_024).to_string(), mounts.join(", ")]
     };
-    let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("FALLBACK OF", Column::Text)];
+    let columns = [("FILE", Column::Text), ("KIB", Column::Number), ("FALLBACK FOR", Column::Text)];
     table(look, &columns, files.iter().map(row).collect())
 }
+
+//~ look>style

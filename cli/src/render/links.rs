@@ -1,4 +1,4 @@
-//! The links of `node list`.
+//! The table of network link quality in `node list`.
 
 use autoradio_proto::admin::NodeInfo;
 
@@ -8,8 +8,8 @@ use super::{
 };
 use crate::sanitize;
 
-/// Round trip, loss and lag of each node, and the links that cannot carry their streams. Empty if nothing was measured: there is
-/// only one node, or the daemon is of an earlier release.
+/// Shows each node's round-trip time, packet loss and lag, followed by the links that are too slow for their streams.
+/// Empty if there are no measurements, as with a single node or an older daemon.
 pub(super) fn links(nodes: &[NodeInfo], look: Look) -> String {
     if nodes.iter().all(|node| node.rtt_ms.is_none()) {
         return String::new();
@@ -62,3 +62,5 @@ The link cannot carry its streams.
         assert_eq!(links(&[unknown("host1"), far], Look::default()), expected);
     }
 }
+
+//~ look>style figures_that_are_unknown_are_dashes>unknown_figures_are_dashes

@@ -1,4 +1,4 @@
-//! `node`, `backup`, `restore` and `raft`: what was done, and what to do next.
+//! Text output of `node`, `restore` and `raft`: what was done, and what to do next.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,14 +16,14 @@ use super::{
 };
 use crate::{duration, sanitize};
 
-/// The nodes, and what their number is good for.
+/// The node table, followed by link quality and how many failures the cluster tolerates.
 pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
     let columns = [
         ("NODE", Column::Cut),
         ("ID", Column::Text),
         ("ROLE", Column::Text),
         ("STATE", Column::Text),
-        ("PEERS REACH IT AT", Column::Text),
+        ("PEER URLS", Column::Text),
         ("VERSION", Column::Text),
     ];
     let row = |node: &NodeInfo| {
@@ -38,38 +38,44 @@ pub(crate) fn nodes(reply: &StatusReply, look: Look) -> String {
     }
     if let Some(silent) = reply.nodes.iter().find(|node| node.state == "silent") {
         let name = sanitize::line(&silent.name);
-        out += &format!("If {name} is gone for good: radioctl node remove {}\n", shell::quote(&silent.name));
+        out +=
+            &format!("If {name} is permanently gone, remove it: radioctl node remove {}\n", shell::quote(&silent.name));
     }
     out
 }
 
-/// Which nodes can make transcoding mounts, and of which codecs.
+/// One line for each group of nodes that have the same transcoder and codecs.
 fn transcoders(nodes: &[NodeInfo]) -> Vec<String> {
     let mut alike: BTreeMap<(&str, String), Vec<String>> = BTreeMap::new();
     for node in nodes.iter().filter(|node| !node.encodes.is_empty()) {
         alike.entry((&node.transcoder, node.encodes.join(", "))).or_default().push(sanitize::line(&node.name));
     }
     let line = |((program, codecs), names): (&(&str, String), &Vec<String>)| {
-        format!("Transcoding to {} on {} ({}).", sanitize::line(codecs), names.join(", "), sanitize::line(program))
+        format!(
+            "Transcoding to {} is available on {} ({}).",
+            sanitize::line(codecs),
+            names.join(", "),
+            sanitize::line(program)
+        )
     };
     alike.iter().map(line).collect()
 }
 
-/// A node was removed.
+/// The result of `node remove`.
 pub(crate) fn removed(reply: &RemoveNodeReply) -> String {
     let name = label(reply);
     format!(
-        "{name} is removed; {}. Should it come back, it is told so and serves nothing; to let it in again, on it: \
-         autoradio-node join HOST\n",
+        "Removed {name}; {}.\nIf the node starts again, it will serve nothing. To add it back, run on that node: \
+        autoradio-node join HOST\n",
         left_over(reply.voters_left)
     )
 }
 
-/// This node left.
+/// The result of `node leave`.
 pub(crate) fn left(reply: &RemoveNodeReply) -> String {
     format!(
-        "{} leaves its cluster; {}. It stops when the others have let go of it. To join again, under a new id: \
-         autoradio-node join HOST\n",
+        "{} is leaving the cluster; {}.\nThe node stops once the others have removed it. To rejoin with a new id: \
+        autoradio-node join HOST\n",
         label(reply),
         left_over(reply.voters_left)
     )
@@ -79,21 +85,21 @@ fn label(reply: &RemoveNodeReply) -> String {
     sanitize::line(if reply.name.is_empty() { &reply.id } else { &reply.name })
 }
 
-/// What those who are left can bear.
+/// Describes how many failures the remaining voters tolerate.
 fn left_over(voters: u32) -> String {
     match voters {
-        0 | 1 => "1 voter is left, and its loss would be the cluster's".into(),
-        2 => "2 voters are left, and the loss of either would stop changes".into(),
-        more => format!("{more} voters are left, and the loss of any {} can be borne", (more - 1) / 2),
+        0 | 1 => "1 voter is left, and the cluster cannot survive its loss".into(),
+        2 => "2 voters are left, and losing either would block configuration changes".into(),
+        more => format!("{more} voters are left, and the cluster can survive the loss of any {}", (more - 1) / 2),
     }
 }
 
-/// A cluster was made of a backup.
+/// The result of `restore`.
 pub(crate) fn restored(reply: &RestoreReply) -> String {
     let mounts = plural(usize::try_from(reply.mounts).unwrap_or(usize::MAX), "mount");
     format!(
-        "cluster {} is made of the backup: {mounts}, revision {}; this node is its first.\n\
-         Next, on each other host: autoradio-node join HOST (move what its data folder has away first)\n",
+        "Created cluster {} from the backup: {mounts}, revision {}. This node is its only member.\n\
+        Next, on each other host, move the old data directory away and run: autoradio-node join HOST\n",
         reply.cluster_id, reply.revision
     )
 }
@@ -102,9 +108,9 @@ pub(crate) fn restored(reply: &RestoreReply) -> String {
 pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
     if reply.done {
         return format!(
-            "cluster {} is given up. Cluster {} begins with what {} had, as revision {}; {} is its only node.\n\
-             What was there is kept in {}\n\
-             Next: radioctl status, then on each other host, with its data folder moved away: autoradio-node join {}\n",
+            "Abandoned cluster {}. Created cluster {} from the data of {} at revision {}; {} is its only member.\n\
+            The old data is kept in {}\n\
+            Next, check radioctl status. Then, on each other host, move the data directory away and run: autoradio-node join {}\n",
             reply.cluster_id,
             reply.new_cluster_id,
             sanitize::line(&reply.name),
@@ -114,39 +120,39 @@ pub(crate) fn recovery(reply: &RecoverReply, look: Look) -> String {
             shell::quote(&reply.name),
         );
     }
-    let mut out = format!("Cluster {} has no majority. Its voters, as this node hears them:\n\n", reply.cluster_id);
+    let mut out = format!("Cluster {} has no majority. Its voters, as seen from this node:\n\n", reply.cluster_id);
     let columns = [("VOTER", Column::Cut), ("STATE", Column::Text)];
     out += &table(look, &columns, reply.voters.iter().map(voter).collect());
     let name = sanitize::line(&reply.name);
     let answering = reply.voters.iter().filter(|voter| voter.answers).count();
     let warnings = [
         format!(
-            "Wait, and bring the others back, if there is any way: {} of {} answer, and all is as it was once {} do.",
+            "Bring the other nodes back instead if you can. Reachable now: {} of {}. The cluster resumes without data loss once {} are reachable.",
             answering,
             plural(reply.voters.len(), "voter"),
             reply.voters.len() / 2 + 1
         ),
         format!(
-            "What others acknowledged and {name} has not got is lost for good. It has entry {}, revision {}. Do this on \
-             the node that has most: compare radioctl raft recover on each that is left.",
+            "Acknowledged writes that {name} has not received will be lost permanently. It is at log entry {}, revision {}. \
+            Run radioctl raft recover on each surviving node, and recover on the one with the highest entry.",
             reply.last_index, reply.revision
         ),
-        format!("{name} stops, and begins a new cluster with a new id; its listeners and sources connect anew."),
-        "The others, should they come back, are of the old cluster, and can neither join nor disturb the new one. To let \
-         one in: stop it, move its data folder away, and run autoradio-node join there."
+        format!("{name} will stop and start a new cluster with a new id. Its listeners and sources must reconnect."),
+        "If the other nodes come back, they still belong to the old cluster and can neither join nor disturb the new one. \
+        To add one, stop it, move its data directory away, and run autoradio-node join there."
             .into(),
     ];
     for warning in warnings {
         out += &format!("\n! {}\n", look.wrap(&warning, 2));
     }
-    out + &format!("\nNext, if it must be: radioctl raft recover --confirm {}\n", reply.cluster_id)
+    out + &format!("\nTo proceed: radioctl raft recover --confirm {}\n", reply.cluster_id)
 }
 
 fn voter(voter: &Voter) -> Vec<String> {
     let state = match (voter.answers, voter.heard_ms) {
-        (true, _) => "answers".into(),
-        (false, Some(ms)) => format!("silent {}", duration::show(Duration::from_secs(ms / 1_000))),
-        (false, None) => "never heard".into(),
+        (true, _) => "reachable".into(),
+        (false, Some(ms)) => format!("unreachable for {}", duration::show(Duration::from_secs(ms / 1_000))),
+        (false, None) => "never seen".into(),
     };
     vec![voter.name.clone(), state]
 }
@@ -215,3 +221,5 @@ mod tests {
         insta::assert_snapshot!(recovery(&reply, TERMINAL));
     }
 }
+
+//~ look>style left_over>remaining_tolerance alike>groups answering>reachable nodes_with_a_silent_one>node_list_with_an_unreachable_node removals_say_what_is_left_and_what_is_next>removal_and_restore_show_next_steps a_recovery_is_told_before_it_is_done>recovery_preview_lists_consequences a_recovery_that_is_done_says_what_is_next>completed_recovery_shows_next_steps

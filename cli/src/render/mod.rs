@@ -1,4 +1,4 @@
-//! What people read: from replies to text. Pure.
+//! Formats replies as human-readable text. Performs no I/O.
 
 mod cluster_settings;
 mod dj;
@@ -30,16 +30,16 @@ pub(crate) use route::route;
 pub(crate) use status::status;
 pub(crate) use token::tokens;
 
-/// What the output can bear.
+/// Width and colour support of the output.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Look {
-    /// Width of the terminal in columns; nothing is cut or wrapped where there is none.
+    /// Terminal width in columns. With `None`, nothing is truncated or wrapped.
     pub(crate) width: Option<u16>,
     /// Whether colours may be used.
     pub(crate) colour: bool,
 }
 
-/// The colours, by what they mean.
+/// Text styles, named by meaning.
 #[derive(Clone, Copy, Debug)]
 enum Colour {
     Good,
@@ -59,7 +59,7 @@ impl Look {
         if self.colour { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
     }
 
-    /// Breaks a sentence between words, with later lines behind `indent` blanks.
+    /// Wraps text between words, indenting continuation lines by `indent` spaces.
     fn wrap(self, text: &str, indent: usize) -> String {
         let Some(width) = self.width.map(usize::from) else { return text.to_owned() };
         let (mut out, mut column) = (String::new(), indent);
@@ -79,3 +79,5 @@ impl Look {
         out
     }
 }
+
+//~ Look>OutputStyle Poor>Warning Strong>Bold

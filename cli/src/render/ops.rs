@@ -1,4 +1,4 @@
-//! Findings, differences, hooks and events.
+//! Text output of `doctor`, `apply`, `import`, `hook` and `events`.
 
 use autoradio_proto::admin::{ApplyMountsReply, FindingInfo, HookInfo};
 use serde_json::Value;
@@ -10,10 +10,10 @@ use super::{
 };
 use crate::sanitize;
 
-/// The columns before a finding's text.
+/// The column at which a finding's text starts.
 const INDENT: usize = 23;
 
-/// A line for each, with its cure below it.
+/// One line per finding, with the suggested fix below it.
 pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
     let mut out = String::new();
     for FindingInfo { topic, severity, text, cure } in findings {
@@ -24,7 +24,7 @@ pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
         };
         out += &format!("{word}  {:12}  {}\n", sanitize::line(topic), look.wrap(&sanitize::line(text), INDENT));
         for (n, line) in cure.lines().map(sanitize::line).enumerate() {
-            // Further lines are to be copied as they are.
+            // Later lines are meant to be copied, so they are not wrapped.
             let line = if n == 0 { format!("→ {}", look.wrap(&line, INDENT + 2)) } else { format!("  {line}") };
             out += &format!("{:INDENT$}{line}\n", "");
         }
@@ -32,7 +32,7 @@ pub(crate) fn findings(findings: &[FindingInfo], look: Look) -> String {
     format!("{out}\n{}.\n", plural(findings.iter().filter(|it| it.severity == "problem").count(), "problem"))
 }
 
-/// What was changed, or would be.
+/// The changes that were applied or, in a dry run, would be.
 pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool, look: Look) -> String {
     let line = |colour, text: String| look.paint(colour, &sanitize::line(&text)) + "\n";
     let mut out = String::new();
@@ -45,7 +45,7 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
             }
         }
         if !change.password.is_empty() {
-            out += &line(Colour::Good, format!("  + password = {} (shown this once)", change.password));
+            out += &line(Colour::Good, format!("  + password = {} (shown only once)", change.password));
         }
     }
     out.extend(notes.iter().map(|note| format!("! {}\n", look.wrap(&sanitize::line(note), 2))));
@@ -54,25 +54,27 @@ pub(crate) fn applied(reply: &ApplyMountsReply, notes: &[String], dry_run: bool,
     let same = reply.unchanged;
     out += &match dry_run {
         true => {
-            format!("{new} to create, {changed} to change, {gone} to delete, {same} unchanged. Nothing was done.\n")
+            format!(
+                "{new} to create, {changed} to change, {gone} to delete, {same} unchanged. Dry run: nothing was applied.\n"
+            )
         }
         false => format!("{new} created, {changed} changed, {gone} deleted, {same} unchanged.\n"),
     };
     if !reply.failure.is_empty() {
-        out += &line(Colour::Bad, format!("The rest failed: {}", reply.failure));
+        out += &line(Colour::Bad, format!("The remaining changes failed: {}", reply.failure));
     }
     out
 }
 
 pub(crate) fn hooks(hooks: &[HookInfo], look: Look) -> String {
     if hooks.is_empty() {
-        return "No hooks. Add one: radioctl hook add source-down https://example.org/hook\n".into();
+        return "No hooks. To add one: radioctl hook add source-down https://example.org/hook\n".into();
     }
     let rows = hooks.iter().map(|hook| vec![hook.id.to_string(), hook.event.clone(), hook.url.clone()]).collect();
     table(look, &[("ID", Column::Number), ("EVENT", Column::Text), ("URL", Column::Cut)], rows)
 }
 
-/// Time, kind and node, and then whatever else it has.
+/// One line with the event's time, type, node and mount, followed by its other fields.
 pub(crate) fn event(event: &Value) -> String {
     const FIRST: [&str; 4] = ["time", "event", "node", "mount"];
     let [time, kind, node, mount] = FIRST.map(|name| event[name].as_str().unwrap_or("-"));
@@ -81,3 +83,5 @@ pub(crate) fn event(event: &Value) -> String {
     let others: String = others.map(|(name, value)| format!(" {name}={value}")).collect();
     sanitize::line(&format!("{time}  {kind:12}  {node}  {mount} {others}")) + "\n"
 }
+
+//~ look>style

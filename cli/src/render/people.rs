@@ -1,4 +1,4 @@
-//! Users and the audit log.
+//! Text output of `user` and `audit`.
 
 use autoradio_proto::admin::{AuditEntry, UserInfo};
 
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::sanitize;
 
-/// A user's roles with what they are for.
+/// Lists a user's roles, with the path prefixes of an operator.
 fn roles(user: &UserInfo) -> String {
     let operator = |role: &String| match (role.as_str(), user.prefixes.is_empty()) {
         ("operator", false) => format!("operator of {}", user.prefixes.join(" ")),
@@ -17,23 +17,26 @@ fn roles(user: &UserInfo) -> String {
     user.roles.iter().map(operator).collect::<Vec<_>>().join(", ")
 }
 
-/// A user that was added, with its password.
+/// The result of `user add`, including the password.
 pub(crate) fn added(user: &UserInfo, password: &str) -> String {
     let rows = [("user", user.name.clone()), ("password", password.to_owned()), ("role", roles(user))];
     format!(
-        "{} is added. The password is shown this once; only its hash is kept.\n{}",
+        "Added the user {}. The password is shown only once; only its hash is stored.\n{}",
         sanitize::line(&user.name),
         pairs(&rows)
     )
 }
 
-/// A user's new password.
+/// The result of `user reset-password`.
 pub(crate) fn renewed(user: &UserInfo, password: &str) -> String {
     let rows = [("user", user.name.clone()), ("password", password.to_owned())];
-    format!("The old password ends now. The new one is shown this once; only its hash is kept.\n{}", pairs(&rows))
+    format!(
+        "The old password no longer works. The new one is shown only once; only its hash is stored.\n{}",
+        pairs(&rows)
+    )
 }
 
-/// All users.
+/// The table of users, with a note if authentication is disabled.
 pub(crate) fn users(users: &[UserInfo], enabled: bool, look: Look) -> String {
     let row = |user: &UserInfo| {
         let login = if user.password { "password" } else { "certificate" };
@@ -41,20 +44,20 @@ pub(crate) fn users(users: &[UserInfo], enabled: bool, look: Look) -> String {
     };
     let columns = [("USER", Column::Text), ("ROLE", Column::Cut), ("LOGIN", Column::Text)];
     let mut text = if users.is_empty() {
-        "There are no users; add one: radioctl user add NAME --role owner|operator|viewer\n".to_owned()
+        "No users. To add one: radioctl user add NAME --role owner|operator|viewer\n".to_owned()
     } else {
         table(look, &columns, users.iter().map(row).collect())
     };
     if !enabled {
-        text.push_str("Auth is not enabled: clients on port 2379 are not asked who they are (radioctl auth enable).\n");
+        text.push_str("Authentication is not enabled, so clients on port 2379 need no login. To enable it: radioctl auth enable\n");
     }
     text
 }
 
-/// The audit log, a paragraph each; times in UTC.
+/// The audit log, with the old and new value below each entry. Times are in UTC.
 pub(crate) fn audit(entries: &[AuditEntry]) -> String {
     if entries.is_empty() {
-        return "Nothing was changed yet.\n".into();
+        return "The audit log is empty.\n".into();
     }
     let one = |entry: &AuditEntry| {
         let time = time(entry.at_ms);
@@ -73,10 +76,10 @@ pub(crate) fn audit(entries: &[AuditEntry]) -> String {
     entries.iter().map(one).collect()
 }
 
-/// A time in UTC as RFC 3339 has it.
+/// Formats a time as RFC 3339 in UTC.
 pub(super) fn time(at_ms: u64) -> String {
     let seconds = i64::try_from(at_ms / 1_000).unwrap_or(i64::MAX);
-    // A clock beyond the year 9999 is not worth more.
+    // jiff cannot represent times after the year 9999.
     jiff::Timestamp::from_second(seconds).map_or_else(|_| "?".into(), |time| time.to_string())
 }
 
@@ -111,7 +114,7 @@ mod tests {
             + {"title":"One"}
         1970-01-01T00:00:00Z  r�t (): auth enabled
         "#);
-        assert_eq!(audit(&[]), "Nothing was changed yet.\n");
+        assert_eq!(audit(&[]), "The audit log is empty.\n");
     }
 
     #[test]
@@ -132,3 +135,5 @@ mod tests {
         assert!(added(&operator, "secret").contains("secret"));
     }
 }
+
+//~ look>style renewed>password_reset times_are_those_of_the_calendar>times_are_rfc_3339 an_audit_log_is_read_by_people>audit_log_shows_old_and_new_values

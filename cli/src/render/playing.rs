@@ -1,4 +1,4 @@
-//! What a mount's listeners hear, since when, and why.
+//! Describes what a mount is playing, for how long, and why.
 
 use std::time::Duration;
 
@@ -18,13 +18,13 @@ fn time(playing: &Playing) -> String {
     playing.for_s.map(|seconds| duration::show(Duration::from_secs(seconds))).unwrap_or_default()
 }
 
-/// `fallback 3 min`, for a table. The time has only its largest unit.
+/// Short form for tables, such as `fallback 3 min`. The duration shows only its largest unit.
 pub(super) fn brief(playing: &Playing) -> String {
     let time = time(playing);
     format!("{}{}", playing.kind, after(" ", &time.split(' ').take(2).collect::<Vec<_>>().join(" ")))
 }
 
-/// `fallback silence for 3 min 2 s: the source stalled`, and the error behind that reason.
+/// Long form, such as `fallback silence for 3 min 2 s: the source stalled`, followed by the underlying error, if any.
 pub(super) fn full(playing: &Playing) -> String {
     let Playing { kind, name, reason, detail, .. } = playing;
     [kind.clone(), after(" ", name), after(" for ", &time(playing)), after(": ", reason), after(": ", detail)].concat()
@@ -41,7 +41,7 @@ pub(crate) fn playing_sentence(mount: &MountInfo) -> String {
     )
 }
 
-/// A sentence for each of the first impaired mounts.
+/// One sentence for each of the first `NAMED_MAX` impaired mounts, then a count of the rest.
 pub(crate) fn impaired_mounts<'a>(mounts: impl Iterator<Item = &'a MountInfo>) -> Vec<String> {
     let mut impaired = mounts.filter(|mount| playing_of(mount).impaired);
     let mut sentences: Vec<String> = impaired.by_ref().take(NAMED_MAX).map(playing_sentence).collect();
@@ -50,8 +50,10 @@ pub(crate) fn impaired_mounts<'a>(mounts: impl Iterator<Item = &'a MountInfo>) -
     sentences
 }
 
-/// Sentences as warning lines.
+/// Formats each sentence as a warning that starts with `!`.
 pub(super) fn warnings(sentences: impl IntoIterator<Item = String>, look: Look) -> String {
     let sign = look.paint(Colour::Poor, "!");
     sentences.into_iter().map(|sentence| format!("{sign} {}\n", look.wrap(&sanitize::line(&sentence), 2))).collect()
 }
+
+//~ look>style after>prefixed

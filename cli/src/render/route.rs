@@ -1,4 +1,4 @@
-//! Where listeners are sent.
+//! Text output of `route explain`.
 
 use autoradio_proto::admin::{ExplainRouteReply, RouteInfo};
 
@@ -8,19 +8,19 @@ use super::{
 };
 use crate::sanitize;
 
-/// Each node with what speaks for and against it.
+/// The table of nodes with their share of listeners, their score and the reason for it.
 pub(crate) fn route(route: &ExplainRouteReply, look: Look) -> String {
     let columns =
-        [("NODE", Column::Text), ("SENT THERE", Column::Number), ("SCORE", Column::Number), ("WHY", Column::Cut)];
+        [("NODE", Column::Text), ("SHARE", Column::Number), ("SCORE", Column::Number), ("REASON", Column::Cut)];
     let row =
         |node: &RouteInfo| vec![node.node.clone(), format!("{} %", node.share), format!("{} %", node.score), why(node)];
     let policy = sanitize::line(&route.policy);
-    table(look, &columns, route.nodes.iter().map(row).collect()) + &format!("By the policy {policy}\n")
+    table(look, &columns, route.nodes.iter().map(row).collect()) + &format!("Policy: {policy}\n")
 }
 
 fn why(node: &RouteInfo) -> String {
     let log = if node.has_log { "has the stream" } else { "would have to fetch the stream" };
-    let address = if node.reachable { "" } else { "; it has no address of this listener's kind" };
+    let address = if node.reachable { "" } else { "; no address in the listener's IP family" };
     match node.unfit.as_str() {
         "" => format!("{log}{address}"),
         unfit => format!("{unfit}{address}"),
@@ -41,11 +41,13 @@ mod tests {
         ];
         let reply = ExplainRouteReply { policy: "listeners_score,weighted".into(), nodes };
         insta::assert_snapshot!(route(&reply, Look::default()), @r"
-        NODE   SENT THERE  SCORE  WHY
-        host1       100 %   80 %  has the stream
-        host2         0 %   90 %  would have to fetch the stream
-        host3         0 %    0 %  it is drained; it has no address of this listener's kind
-        By the policy listeners_score,weighted
+        NODE   SHARE  SCORE  REASON
+        host1  100 %   80 %  has the stream
+        host2    0 %   90 %  would have to fetch the stream
+        host3    0 %    0 %  it is drained; no address in the listener's IP family
+        Policy: listeners_score,weighted
         ");
     }
 }
+
+//~ look>style why>reason

@@ -1,4 +1,4 @@
-//! `status`: one screen.
+//! Text output of `status`, fitted to one screen.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -15,16 +15,17 @@ use crate::{
     sanitize,
 };
 
-/// The lines of the two tables that are no rows: an empty one and the header each.
+/// Lines that the two tables need besides their rows: a blank line and a header each.
 const TABLE_LINES: usize = 4;
 
-/// Problems leave room for this many nodes, and as many mounts.
+/// The list of problems is shortened to leave room for this many nodes and this many mounts.
 const ROWS_MIN: usize = 3;
 
-/// The status. With `rows`, it fits a terminal of that height: each part shows its most important items, and counts the others.
+/// Formats the status. With `rows`, the text fits a terminal of that height: each section shows its most important
+/// items and counts the rest.
 pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> String {
     let headline = headline(reply, look);
-    // Without a majority, the first problem says it, and with figures.
+    // Without a majority, the first problem already reports that, in more detail.
     let is_said = !reply.quorum && !reply.problems.is_empty();
     let survival = if is_said { String::new() } else { format!("{}\n", look.wrap(&survival(reply), 0)) };
     let (warnings, mut nodes, mut mounts) = (warnings(reply, look), nodes_by_urgency(reply), mounts_by_urgency(reply));
@@ -49,8 +50,9 @@ pub(crate) fn status(reply: &StatusReply, look: Look, rows: Option<usize>) -> St
     format!("{headline}{impaired}{survival}{problems}{more_warnings}\n{nodes}{more_nodes}\n{mounts}{more_mounts}")
 }
 
-/// How many items of each part fit into `lines`, given the height of each item. Each part shows at least one. The problems come first,
-/// and the nodes and mounts take turns for the rest. A part that is cut needs one more line, which says so.
+/// Computes how many problems, nodes and mounts fit into `lines`, given the height of each item. Each section shows at
+/// least one item.
+/// Problems get space first, then nodes and mounts take turns. A truncated section needs an extra line for its count.
 fn share_lines(heights: &[Vec<usize>; 3], lines: usize) -> [usize; 3] {
     let height = |part: usize, shown: usize| {
         heights[part][..shown].iter().sum::<usize>() + usize::from(shown < heights[part].len())
@@ -110,7 +112,7 @@ fn needs_attention(node: &NodeInfo) -> bool {
     node.state != "ok" || !node.unreached_by.is_empty()
 }
 
-/// What it is, how it is, and the sums.
+/// The first two lines: the cluster's name and health, then the totals.
 fn headline(reply: &StatusReply, look: Look) -> String {
     let name = if reply.domain.is_empty() { format!("cluster {}", reply.cluster_id) } else { reply.domain.clone() };
     let (sign, colour) = match reply.health.as_str() {
@@ -131,41 +133,47 @@ fn headline(reply: &StatusReply, look: Look) -> String {
     };
     let mounts = format!("{on_air} of {} on air{on_fallback}", plural(reply.mounts.len(), "mount"));
     format!(
-        "{}  {health}  as {} sees it, revision {}\n{nodes}, {mounts}, {listeners}\n",
+        "{}  {health}  reported by {}, revision {}\n{nodes}, {mounts}, {listeners}\n",
         look.paint(Colour::Strong, &sanitize::line(&name)),
         sanitize::line(&reply.answered_by),
         reply.revision,
     )
 }
 
-/// What the cluster can survive, in a sentence.
+/// Describes how many voter failures the cluster can survive.
 pub(super) fn survival(reply: &StatusReply) -> String {
     let without_majority = match reply.without_majority.as_str() {
-        // A node of an earlier version.
-        "" => "Running streams go on; new sources and configuration changes are rejected.".into(),
+        // Older nodes do not send this sentence.
+        "" => "Running streams continue; new sources and configuration changes are rejected.".into(),
         sentence => sanitize::line(sentence),
     };
     if !reply.quorum {
         return format!("No majority. {without_majority}");
     }
     match (reply.voters, reply.can_lose) {
-        (0 | 1, _) => "It cannot survive the loss of its only voter: join two more nodes, then it survives one.".into(),
-        (2, _) => format!("If either of its 2 voters fails: {without_majority}"),
-        (voters, 0) => format!("If one more of its {voters} voters fails, there is no majority: {without_majority}"),
-        (voters, 1) => format!("It survives the loss of any 1 of its {voters} voters."),
-        (voters, more) => format!("It survives the loss of any {more} of its {voters} voters."),
+        (0 | 1, _) => {
+            "The cluster cannot survive the loss of its only voter. Add two more nodes to tolerate one failure.".into()
+        }
+        (2, _) => {
+            format!("The cluster loses its majority if either of its 2 voters fails. In that case: {without_majority}")
+        }
+        (voters, 0) => format!(
+            "The cluster loses its majority if one more of its {voters} voters fails. In that case: {without_majority}"
+        ),
+        (voters, 1) => format!("The cluster can survive the loss of any 1 of its {voters} voters."),
+        (voters, more) => format!("The cluster can survive the loss of any {more} of its {voters} voters."),
     }
 }
 
 fn node_table(nodes: &[&NodeInfo], look: Look) -> String {
-    // Icecast has no column: it runs everywhere or nowhere, and where it crashed is among the problems.
+    // Icecast has no column: it is enabled on all nodes or none, and a crash is listed as a problem.
     let columns = [
         ("NODE", Column::Cut),
         ("ROLE", Column::Text),
         ("STATE", Column::Text),
         ("LISTENERS", Column::Number),
         ("Mbit/s", Column::Number),
-        ("UP", Column::Text),
+        ("UPTIME", Column::Text),
         ("VERSION", Column::Text),
     ];
     table(look, &columns, nodes.iter().copied().map(node).collect())
@@ -173,7 +181,7 @@ fn node_table(nodes: &[&NodeInfo], look: Look) -> String {
 
 fn node(node: &NodeInfo) -> Vec<String> {
     let mut row = vec![node.name.clone(), node.role.clone(), state(node)];
-    // What a silent node said last is not so any more.
+    // An unreachable node's last report is out of date.
     row.extend(if node.state == "silent" {
         ["-", "-", "-"].map(String::from)
     } else {
@@ -187,15 +195,16 @@ fn node(node: &NodeInfo) -> Vec<String> {
     row
 }
 
-/// The state; since when, where that matters.
+/// The node's state. The API's `silent` is shown as `down`, with the time since the node was last seen.
 pub(super) fn state(node: &NodeInfo) -> String {
     match node.heard_ms.filter(|_| node.state == "silent") {
-        Some(ms) => format!("silent {}", duration::show(Duration::from_secs(ms / 1_000))),
+        Some(ms) => format!("down {}", duration::show(Duration::from_secs(ms / 1_000))),
+        None if node.state == "silent" => "down".into(),
         None => node.state.clone(),
     }
 }
 
-/// `66/300`, or `66` where there is no limit.
+/// Formats usage against a limit as `66/300`, or `66` if there is no limit.
 fn of(is: String, limit: u32) -> String {
     if limit == 0 { is } else { format!("{is}/{}", count(limit)) }
 }
@@ -210,7 +219,7 @@ mod tests {
         super::status(reply, look, look.width.map(|_| 24))
     }
 
-    /// 50 nodes and 1,000 mounts, of which `failed` each have a problem.
+    /// A cluster of 50 nodes and 1,000 mounts, in which `failed` nodes and `failed` mounts have a problem.
     fn large(failed: u32) -> StatusReply {
         let (healthy, impaired) = (example::healthy(), example::impaired());
         let node = |n| NodeInfo {
@@ -224,7 +233,9 @@ mod tests {
             MountInfo { name: format!("/station{n}.mp3"), listeners: n, ..like.clone() }
         };
         let problem = |n| {
-            format!("host{n} was not heard for 98 s. Start autoradio-node there, or remove it if it is gone for good.")
+            format!(
+                "host{n} has been unreachable for 98 s. Start autoradio-node there, or remove the node if it is gone for good."
+            )
         };
         StatusReply {
             nodes: (1..=50).rev().map(node).collect(),
@@ -260,7 +271,7 @@ mod tests {
     }
 
     fn fits(text: &str) -> bool {
-        // Wide characters are in titles only, which are cut by comfy-table itself.
+        // Counting chars is enough: wide characters occur only in titles, which comfy-table truncates.
         text.lines().all(|line| line.chars().count() <= 80)
     }
 
@@ -326,3 +337,5 @@ mod tests {
         insta::assert_snapshot!(said.join("\n"));
     }
 }
+
+//~ look>style is_said>is_reported is_well>is_healthy well>up heard>reachable of>with_limit is>value survival>fault_tolerance it_fills_the_screen_and_no_more>output_fills_the_screen_exactly what_it_survives_is_a_sentence>fault_tolerance_sentences into_a_file_nothing_is_cut>redirected_output_is_not_truncated

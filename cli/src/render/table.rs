@@ -8,15 +8,15 @@ use crate::sanitize;
 /// How a column is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Column {
-    /// As wide as it must be.
+    /// Left-aligned and never truncated.
     Text,
-    /// As [`Column::Text`], at the right.
+    /// Right-aligned and never truncated.
     Number,
-    /// Text that is cut where the terminal ends.
+    /// Left-aligned, and truncated if the table is wider than the terminal.
     Cut,
 }
 
-/// A table, one line a row, that ends with a line feed.
+/// Formats a table with one line per row and a trailing newline.
 pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING).set_truncation_indicator("…");
@@ -41,8 +41,10 @@ pub(super) fn table(look: Look, columns: &[(&str, Column)], rows: Vec<Vec<String
     table.lines().map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-/// Names and values, a line each, behind two blanks.
+/// Formats aligned name-value pairs, one per line, indented by two spaces.
 pub(super) fn pairs(rows: &[(&str, String)]) -> String {
     let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
     rows.iter().map(|(name, value)| format!("  {name:width$}  {}\n", sanitize::line(value))).collect()
 }
+
+//~ look>style Cut>Truncated

@@ -1,4 +1,4 @@
-//! Join tokens.
+//! Text output of `token list`.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use super::{
 };
 use crate::duration;
 
-/// `token list`.
+/// The table of join tokens.
 pub(crate) fn tokens(tokens: &[TokenInfo], look: Look) -> String {
     if tokens.is_empty() {
-        return "There are no join tokens; make one: radioctl token create\n".into();
+        return "No join tokens. To create one: radioctl token create\n".into();
     }
     let columns = [("TOKEN", Column::Text), ("ROLE", Column::Text), ("STATE", Column::Cut)];
     let row = |token: &TokenInfo| {
@@ -52,3 +52,5 @@ mod tests {
         assert!(tokens(&[], Look::default()).contains("token create"));
     }
 }
+
+//~ look>style each_state_is_told>list_shows_each_state

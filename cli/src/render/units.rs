@@ -1,6 +1,6 @@
-//! Numbers as people read them.
+//! Human-readable numbers.
 
-/// `1 284`: groups of three, without a comma that half the world takes for a point.
+/// Groups digits with spaces, as in `1 284`. A comma would read as a decimal separator in many countries.
 pub(super) fn count(number: u32) -> String {
     let digits = number.to_string();
     let mut out = String::new();
@@ -13,13 +13,13 @@ pub(super) fn count(number: u32) -> String {
     out
 }
 
-/// Megabits a second of bytes a second: `0.3`, `66`.
+/// Formats bytes per second as Mbit/s: `0.3`, `66`.
 pub(super) fn mbit(bytes_per_s: u64) -> String {
     let tenths = bytes_per_s.saturating_mul(8) / 100_000;
     if tenths < 100 { format!("{}.{}", tenths / 10, tenths % 10) } else { (tenths / 10).to_string() }
 }
 
-/// Kilobits a second: `128k`.
+/// Formats bits per second as kbit/s: `128k`.
 pub(super) fn kbit(bits_per_s: u64) -> String {
     format!("{}k", bits_per_s.saturating_add(500) / 1_000)
 }

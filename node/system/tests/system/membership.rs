@@ -101,7 +101,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     let (code, _, said) = cluster.radioctl(2, &["node", "remove", "host7", "--yes"]);
     assert_eq!(code, 3, "{said}");
     let said = cluster.radioctl_well(2, &["node", "remove", "host3", "--yes"]);
-    assert!(said.contains("host3 is removed; 2 voters are left"), "{said}");
+    assert!(said.contains("Removed host3; 2 voters are left"), "{said}");
 
     // It comes back, and is told.
     cluster.restart(3);
@@ -139,7 +139,7 @@ fn the_leader_leaves_and_its_sources_listeners_and_writers_go_on() {
 
     let (since, begun) = (SystemTime::now(), Instant::now());
     let said = cluster.radioctl_well(1, &["node", "leave", "--yes"]);
-    assert!(said.contains("host1 leaves its cluster; 2 voters are left"), "{said}");
+    assert!(said.contains("host1 is leaving the cluster; 2 voters are left"), "{said}");
     wait_until("another origin", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host2").then_some(()));
     println!("the mount's lease changed hands {:?} after node leave", begun.elapsed());
     cluster.wait_log(1, "was removed from cluster");

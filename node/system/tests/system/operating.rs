@@ -68,7 +68,7 @@ fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() 
     let listener = Recording::start(&cluster.testbed, "heard", Host::Node(2), "/live.mp3");
     told("listener-in   host2");
     wait_until("it is counted", LIMIT, || (cluster.member(1, "host2")["listeners"] == 1).then_some(()));
-    says(&cluster, &["drain", "host2", "--wait", "1s"], 7, "listeners: 1");
+    says(&cluster, &["drain", "host2", "--wait", "1s"], 7, "listeners left: 1");
     drop(listener);
     says(&cluster, &["drain", "host2", "--wait", "1m"], 0, "is drained");
     told("listener-out  host2");

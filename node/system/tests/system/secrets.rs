@@ -47,7 +47,7 @@ fn only_root_and_the_group_open_the_socket(cluster: &Cluster) {
     let member = format!("--groups={GROUP}");
     for (n, groups) in [(1, "--clear-groups"), (2, "--clear-groups"), (2, &member)] {
         let (code, said) = as_nobody(cluster, n, groups);
-        assert!(code == 5 && said.contains("may not be opened by this user"), "host{n} {groups}: {code} {said}");
+        assert!(code == 5 && said.contains("permission denied for the socket"), "host{n} {groups}: {code} {said}");
     }
     let (code, said) = as_nobody(cluster, 1, &member);
     // Healthy or not yet: answered.

@@ -115,7 +115,7 @@ fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_other
     let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
     let since = SystemTime::now();
     let said = cluster.radioctl_well(2, &["cluster", "secure", "--yes"]);
-    assert!(said.contains("All 3 nodes speak TLS"), "{said}");
+    assert!(said.contains("All 3 nodes now use TLS"), "{said}");
     for n in 1..=3 {
         wait_until("plain connections are refused", TIMEOUT, || (!talks_plain(&cluster, n)).then_some(()));
     }
