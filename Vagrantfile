@@ -1,6 +1,6 @@
-# The hosts of scripts/three-hosts as virtual machines, with the package installed:
+# Creates the hosts of scripts/three-hosts as virtual machines, with the package installed:
 #   scripts/build-deb && scripts/build-apt-repo file:/srv/autoradio && vagrant up
-# Then go on at "The first cluster" in README.md, after: vagrant ssh host1
+# Then run `vagrant ssh host1` and continue with "The first cluster" in the manual.
 Vagrant.configure("2") do |config|
   config.vm.box = "debian/bookworm64"
   config.vm.synced_folder ".", "/vagrant", disabled: true
@@ -13,7 +13,7 @@ Vagrant.configure("2") do |config|
       host.vm.network "private_network", ip: address
       host.vm.provision "shell", path: "scripts/hosts/provision", args: ["names", n, "192.168.56"], env: { "FIRST" => "11" }
       host.vm.provision "shell", path: "scripts/hosts/provision", args: ["package"]
-      # The default route is Vagrant's own network, in which the hosts do not reach each other.
+      # The default route uses Vagrant's NAT network, where the hosts cannot reach each other.
       host.vm.provision "shell", inline: "sed -i 's/^#public-ip = .*/public-ip = \"#{address}\"/' /etc/autoradio/autoradio.toml"
     end
   end

@@ -1,4 +1,4 @@
-# A node with which all is well for twenty minutes, and then nothing: no alert at first, then every one.
+# A node is healthy for twenty minutes and then fails in every way. No alert fires at first; then all of them do.
 rule_files: [alerts.yml]
 tests:
   - interval: 1m

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Mounts that are off air by design (shows, relays on demand): silence AutoradioSourceLost for them.
+# Prometheus alert rules. Silence AutoradioSourceLost for mounts that go off air by design (shows, on-demand relays).
 groups:
   - name: autoradio
     rules:
@@ -7,13 +7,13 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer. Start autoradio-node there."
+          summary: "{{ $labels.instance }} is unreachable. Check that autoradio-node is running there."
       - alert: AutoradioAllNodesDown
         expr: absent(up{job="autoradio"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node answers."
+          summary: "All nodes are unreachable."
       - alert: AutoradioNoMajority
         expr: max by (job) (autoradio_quorum) == 0
         for: 1m
@@ -25,13 +25,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Something is to be mended. See radioctl doctor."
+          summary: "The cluster reports a problem. Run radioctl doctor."
       - alert: AutoradioLeaderFlaps
         expr: max by (job) (increase(autoradio_raft_leaders_seen_total[15m])) > 4
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The leader changes again and again. Look at disks and network."
+          summary: "The Raft leader keeps changing. Check the disks and the network."
       - alert: AutoradioSourceLost
         expr: max by (job, mount) (autoradio_mount_source_up) == 0
           and sum by (job, mount) (max_over_time(autoradio_mount_listeners[15m])) > 0
@@ -39,52 +39,52 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.mount }} had listeners, and has lost its source."
+          summary: "{{ $labels.mount }} had listeners and has lost its source."
       - alert: AutoradioGaps
         expr: max by (job, mount) (increase(autoradio_mount_gaps_total[15m])) > 3
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.mount }} is interrupted again and again. Look at its encoder's line."
+          summary: "{{ $labels.mount }} has repeated gaps in its audio. Check the encoder's connection."
       - alert: AutoradioCopyLags
         expr: autoradio_fabric_lag_frames > 0 and autoradio_mount_listeners > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets {{ $labels.mount }} late. Look at the network between the nodes."
+          summary: "Replication of {{ $labels.mount }} to {{ $labels.instance }} is lagging. Check the network between the nodes."
       - alert: AutoradioNodeNearlyFull
         expr: autoradio_listeners > 0.8 * autoradio_listeners_max
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is nearly full. Raise --max-clients, or add a node."
+          summary: "{{ $labels.instance }} is near its listener limit. Raise --max-clients or add a node."
       - alert: AutoradioDiskNearlyFull
         expr: autoradio_store_disk_available_bytes - autoradio_store_disk_needed_bytes < 512 * 2^20
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} will soon refuse changes. Make room on its disk."
+          summary: "{{ $labels.instance }} is low on disk space and will soon reject changes. Free some space."
       - alert: AutoradioCertificateExpires
         expr: (autoradio_peer_certificate_expiry_seconds > 0) - time() < 14 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has not renewed its certificate for other nodes. Its log says why."
+          summary: "{{ $labels.instance }} has not renewed its peer certificate. Check its log."
       - alert: AutoradioHttpsCertificateExpires
         expr: (autoradio_https_certificate_expiry_seconds > 0) - time() < 7 * 86400
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "The certificate for HTTPS of {{ $labels.instance }} ends within a week. See radioctl doctor."
+          summary: "The HTTPS certificate of {{ $labels.instance }} expires within a week. Run radioctl doctor."
       - alert: AutoradioChildRestarts
         expr: increase(autoradio_icecast_starts_total[15m]) > 3 or increase(autoradio_transcoder_failures_total[15m]) > 3
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Icecast or liquidsoap ends again and again on {{ $labels.instance }}. Its log says why."
+          summary: "Icecast or liquidsoap keeps exiting on {{ $labels.instance }}. Check the node's log."
       - alert: AutoradioHooksFail
         expr: increase(autoradio_hooks_failed_total[15m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} could not deliver events. See its log, and radioctl hook list."
+          summary: "{{ $labels.instance }} failed to deliver webhooks. Check its log and radioctl hook list."

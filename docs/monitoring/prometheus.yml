@@ -1,4 +1,4 @@
-# What Prometheus needs for one cluster. Name each node, not the domain: that stands for any of them.
+# Prometheus configuration for one cluster. List each node, because the domain may resolve to any of them.
 rule_files:
   - alerts.yml
 scrape_configs:
