@@ -1,12 +1,12 @@
-//! How long to wait before another try: doubling, bounded, with jitter so that nodes do not ask in step.
+//! Exponential backoff for retries, with jitter so that nodes do not retry in lockstep.
 
 use std::time::Duration;
 
-/// Between half of `wait` and all of it, so that nodes that failed together do not try together.
+/// Returns a random delay between half of `wait` and `wait`, so that nodes that failed together do not retry together.
 #[must_use]
 pub fn jittered(wait: Duration) -> Duration {
     let mut byte = [0; 1];
-    // Without randomness the wait is whole: later, never sooner.
+    // If the RNG fails, use the full delay: retrying late is safer than retrying early.
     match getrandom::fill(&mut byte) {
         Ok(()) => wait / 2 + wait * u32::from(byte[0]) / 510,
         Err(_) => wait,
@@ -22,20 +22,20 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Waits from `first` on, doubling up to `most`.
+    /// Creates a backoff whose delay starts at `first` and doubles up to `max`.
     #[must_use]
     pub fn new(first: Duration, most: Duration) -> Self {
         Self { next: first, first, most }
     }
 
-    /// The next wait: between half and the whole of the present step.
+    /// Returns the current delay with jitter applied, and doubles the delay for the next call.
     pub fn step(&mut self) -> Duration {
         let step = self.next;
         self.next = step.saturating_mul(2).min(self.most);
         jittered(step)
     }
 
-    /// Begins anew, after a success.
+    /// Returns to the initial delay. Call this after a success.
     pub fn reset(&mut self) {
         self.next = self.first;
     }
@@ -65,3 +65,5 @@ mod tests {
         assert!(backoff.step() <= Duration::from_millis(100));
     }
 }
+
+//~ most>max least>min step#0>next_delay a_wait_is_between_half_and_whole>jitter_is_between_half_and_full_delay doubles_up_to_the_bound_and_begins_anew>delay_doubles_up_to_the_maximum_and_resets

@@ -1,7 +1,9 @@
-//! State and any number of descriptors as one descriptor: a Unix socket in which they are in flight (`SCM_RIGHTS`).
+//! Packs state and any number of descriptors into one descriptor: a Unix socket that holds them in flight
+//! (`SCM_RIGHTS`).
 //!
-//! systemd's store compares each new descriptor with all that it has, names each in one environment variable, and keeps a connection
-//! open that the service has closed. A parcel is one entry there, and is emptied by who opens it: nothing is resumed twice.
+//! Storing connections individually in systemd's descriptor store works badly. systemd compares each new descriptor
+//! with all stored ones, lists them all in one environment variable, and keeps a connection open after the service has
+//! closed it. A bundle is a single entry in the store. Unpacking empties it, so no connection is resumed twice.
 
 use std::{
     fs::File,
@@ -21,25 +23,26 @@ use rustix::{
     },
 };
 
-/// Descriptors in one message: the kernel's `SCM_MAX_FD`.
+/// Maximum number of descriptors per message: the kernel's `SCM_MAX_FD`.
 const BATCH: usize = 253;
-/// Each message counts under a kilobyte. The kernel grants some 400 KiB unless it was told more: over 100,000 descriptors.
+/// Requested send buffer size. By default the kernel grants about 400 KiB. Each message uses less than 1 KiB, so that
+/// is enough for over 100,000 descriptors.
 const BUFFER_BYTES: usize = 4 << 20;
 
-/// What a parcel holds.
+/// State and descriptors to hand over to the next process.
 #[derive(Debug, Default)]
 pub struct Parcel {
-    /// What the next process needs to know.
+    /// Serialized state for the next process.
     pub state: Vec<u8>,
-    /// In order. Where there was no room for all, the last ones are missing.
+    /// The descriptors, in their original order. If not all of them fit, the last ones are missing.
     pub descriptors: Vec<OwnedFd>,
 }
 
 impl Parcel {
-    /// Makes one descriptor of it.
+    /// Packs the bundle into a single descriptor.
     ///
     /// # Errors
-    /// The system's.
+    /// A system call failed.
     pub fn pack(self) -> io::Result<OwnedFd> {
         let (sender, parcel) = UnixStream::pair()?;
         sender.set_nonblocking(true)?;
@@ -51,17 +54,17 @@ impl Parcel {
         for (number, batch) in self.descriptors.chunks(BATCH).enumerate() {
             if let Err(error) = send(&sender, b".", &batch.iter().map(AsFd::as_fd).collect::<Vec<_>>()) {
                 let lost = self.descriptors.len() - number * BATCH;
-                tracing::warn!(%error, lost, "not all connections can be handed over; raise LimitNOFILE, net.core.wmem_max");
+                tracing::warn!(%error, lost, "cannot hand over all connections; raise LimitNOFILE and net.core.wmem_max");
                 break;
             }
         }
         Ok(parcel.into())
     }
 
-    /// Takes out what was packed; `None` where somebody has done so before.
+    /// Unpacks a bundle. Returns `None` if it was already unpacked.
     ///
     /// # Errors
-    /// It is no parcel.
+    /// The descriptor is not a bundle.
     pub fn open(parcel: &OwnedFd) -> io::Result<Option<Self>> {
         let (mut descriptors, mut is_cut) = (Vec::new(), false);
         loop {
@@ -74,7 +77,7 @@ impl Parcel {
                 Err(error) => return Err(error.into()),
             };
             for message in control.drain() {
-                // Behind a hole each would be taken for another.
+                // Descriptors are identified by position, so those after a truncated message must be dropped.
                 if let (RecvAncillaryMessage::ScmRights(batch), false) = (message, is_cut) {
                     descriptors.extend(batch);
                 }
@@ -89,10 +92,10 @@ impl Parcel {
     }
 }
 
-/// Sends one message with descriptors over a Unix socket that is connected.
+/// Sends one message with descriptors over a connected Unix socket.
 ///
 /// # Errors
-/// The system's, or they are too many for one message.
+/// `sendmsg` failed, or there are too many descriptors for one message.
 pub fn send(socket: impl AsFd, bytes: &[u8], descriptors: &[BorrowedFd<'_>]) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(BATCH))];
     let mut control = SendAncillaryBuffer::new(&mut space);
@@ -122,3 +125,5 @@ mod tests {
         assert!(Parcel::open(&packed).unwrap().is_none());
     }
 }
+
+//~ Parcel>FdBundle parcel>bundle open>unpack is_cut>is_truncated all_come_out_in_order_and_only_once>descriptors_are_unpacked_in_order_and_only_once

@@ -1,4 +1,4 @@
-//! What the kernel says of this machine's memory and network devices (`proc(5)`). No file here is on a disk.
+//! Reads memory size and network device data from `/proc` and `/sys` (`proc(5)`). These reads never wait for a disk.
 
 use std::{fs, path::Path};
 
@@ -25,7 +25,7 @@ pub fn default_device() -> Option<String> {
 
 fn default_of(four: &str, six: &str) -> Option<String> {
     let route = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        // Routes that refuse.
+        // Skip reject routes.
         ["*", ..] | [.., "lo"] => None,
         [device, "00000000", _, _, _, _, metric, "00000000", ..] => Some((metric.parse().ok()?, device.to_owned())),
         [_, "00", _, _, _, metric, _, _, _, device] => Some((u32::from_str_radix(metric, 16).ok()?, device.to_owned())),
@@ -34,13 +34,13 @@ fn default_of(four: &str, six: &str) -> Option<String> {
     [four, six].into_iter().find_map(|table| table.lines().filter_map(route).min()).map(|(_, device)| device)
 }
 
-/// A device's speed; most virtual ones tell none.
+/// Returns the link speed of a device. Most virtual devices report none.
 #[must_use]
 pub fn speed_mbit_per_s(device: &str) -> Option<u32> {
     text(format!("/sys/class/net/{device}/speed")).trim().parse().ok().filter(|speed| (1..u32::MAX).contains(speed))
 }
 
-/// All that a device has sent; `None` where there is no such device.
+/// Returns the total bytes sent by a device, or `None` if the device does not exist.
 #[must_use]
 pub fn sent_bytes(device: &str) -> Option<u64> {
     sent_of(&text("/proc/net/dev"), device)
@@ -48,7 +48,7 @@ pub fn sent_bytes(device: &str) -> Option<u64> {
 
 fn sent_of(table: &str, device: &str) -> Option<u64> {
     let counters = table.lines().find_map(|line| line.trim_start().strip_prefix(device)?.strip_prefix(':'))?;
-    // The first eight are of what was received.
+    // The first eight columns are receive counters.
     counters.split_whitespace().nth(8)?.parse().ok()
 }
 
@@ -75,3 +75,5 @@ mod tests {
         assert_eq!((sent_of(table, "eth1"), sent_of(table, "eth")), (Some(4_711), None));
     }
 }
+
+//~ text>read_or_empty default_of>parse_default_device sent_of>parse_sent_bytes four>ipv4_routes six>ipv6_routes the_default_route_with_the_least_metric_counts>default_route_with_lowest_metric_is_chosen

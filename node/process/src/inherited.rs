@@ -1,4 +1,5 @@
-//! Descriptors that this process was started with (sd_listen_fds(3)): sockets that systemd bound, and what it kept over a restart.
+//! Descriptors inherited from systemd (sd_listen_fds(3)): sockets that it bound, and descriptors that it stored across
+//! a restart.
 
 use std::{
     io,
@@ -12,44 +13,45 @@ use std::{
 
 use rustix::net::{SocketType, getsockname, sockopt::socket_type};
 
-/// By their names. They are the process', as its environment is.
+/// The descriptors and their names. Global because they belong to the process, like its environment.
 static INHERITED: Mutex<Vec<(String, OwnedFd)>> = Mutex::new(Vec::new());
 
 fn with<R>(f: impl FnOnce(&mut Vec<(String, OwnedFd)>) -> R) -> R {
     f(&mut INHERITED.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Takes what `LISTEN_FDS` and `LISTEN_FDNAMES` tell of, and keeps it from children. To be called before the process opens anything;
-/// a second call does nothing.
+/// Takes ownership of the descriptors in `LISTEN_FDS` and `LISTEN_FDNAMES` and marks them close-on-exec. Call this
+/// before the process opens any file. A second call does nothing.
 ///
 /// # Errors
-/// The variables make no sense, or name a descriptor that is not open.
+/// The variables are malformed, or name a descriptor that is not open.
 pub fn adopt() -> io::Result<()> {
     static ADOPTED: AtomicBool = AtomicBool::new(false);
-    // Variables that were meant for a parent count no descriptors, whatever they name.
+    // If the variables were meant for a parent process, the count is zero and the names must be ignored.
     if ADOPTED.swap(true, Ordering::Relaxed) || sd_notify::listen_fds()?.len() == 0 {
         return Ok(());
     }
     for (number, name) in sd_notify::listen_fds_with_names()? {
-        // SAFETY: it was found open just now, `LISTEN_PID` says that it is this process', and this is its only owner (`ADOPTED`).
-        #[allow(unsafe_code, reason = "there is no safe way from a number to a descriptor")]
+        // SAFETY: the descriptor was just found open, `LISTEN_PID` assigns it to this process, and `ADOPTED` ensures a
+        // single owner.
+        #[allow(unsafe_code, reason = "there is no safe way to own a raw descriptor")]
         add(&name, unsafe { OwnedFd::from_raw_fd(number) });
     }
     Ok(())
 }
 
-/// Counts a descriptor among them that came another way.
+/// Registers a descriptor from another origin as if it had been inherited.
 pub fn add(name: &str, descriptor: OwnedFd) {
     with(|all| all.push((name.to_owned(), descriptor)));
 }
 
-/// Takes those of this name out.
+/// Removes and returns the descriptors with this name.
 #[must_use]
 pub fn take(name: &str) -> Vec<OwnedFd> {
     with(|all| all.extract_if(.., |(known, _)| known == name).map(|(_, descriptor)| descriptor).collect())
 }
 
-/// What the sockets of this name are bound to.
+/// Returns the local addresses of the sockets with this name.
 #[must_use]
 pub fn addresses(name: &str) -> Vec<SocketAddr> {
     with(|all| all.iter().filter(|(known, _)| known == name).filter_map(|(_, socket)| address(socket)).collect())
@@ -58,7 +60,7 @@ pub fn addresses(name: &str) -> Vec<SocketAddr> {
 /// A non-blocking duplicate of the TCP socket that is bound to this address.
 ///
 /// # Errors
-/// There is one, and it cannot be duplicated.
+/// The socket exists but cannot be duplicated.
 pub fn tcp_listener(address: SocketAddr) -> io::Result<Option<TcpListener>> {
     Ok(duplicate(address, SocketType::STREAM)?.map(TcpListener::from))
 }
@@ -66,12 +68,12 @@ pub fn tcp_listener(address: SocketAddr) -> io::Result<Option<TcpListener>> {
 /// A non-blocking duplicate of the UDP socket that is bound to this address.
 ///
 /// # Errors
-/// There is one, and it cannot be duplicated.
+/// The socket exists but cannot be duplicated.
 pub fn udp_socket(address: SocketAddr) -> io::Result<Option<UdpSocket>> {
     Ok(duplicate(address, SocketType::DGRAM)?.map(UdpSocket::from))
 }
 
-/// A duplicate, since a node may be started more than once in a process that could not bind the port itself.
+/// Duplicates the socket instead of taking it: a node may restart within a process that cannot bind the port itself.
 fn duplicate(wanted: SocketAddr, kind: SocketType) -> io::Result<Option<OwnedFd>> {
     let fits = |socket: &&OwnedFd| address(socket) == Some(wanted) && socket_type(socket) == Ok(kind);
     let found = with(|all| all.iter().map(|(_, socket)| socket).find(fits).map(OwnedFd::try_clone)).transpose()?;

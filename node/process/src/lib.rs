@@ -1,4 +1,8 @@
-//! What every part of a node needs of its process: tasks that last, places at its ports, open files, waits.
+//! Process-level support for all parts of a node: background tasks, connection limits, descriptors and retries.
+//!
+//! Start with [`supervisor::Supervisor`], which restarts failed tasks, and [`connection_limits::ConnectionLimiter`],
+//! which bounds the connections on a port. [`open_files::ConnectionLimits`] derives those bounds from the open-file
+//! limit.
 
 pub mod accept_errors;
 pub mod backoff;

@@ -1,87 +1,89 @@
-//! Open files: how many the options ask for, how many the system grants, and what each port may have of them.
+//! Divides the open-file limit among the node's ports.
 //!
-//! A process that has used them up can write neither its log nor a snapshot, and ends. So each port has a bound, all of
-//! them together leave enough for the disk and for the other nodes, and they are made once, of one number.
+//! A process that runs out of descriptors cannot write its Raft log or a snapshot, and exits. Each port therefore has a
+//! connection limit. The limits are computed once, from the open-file limit, and leave enough descriptors for storage
+//! and for connections to other nodes.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// `--max-clients` where nothing is said, and files are scarce.
+/// Default for `--max-clients` when the open-file limit is low.
 pub const DEFAULT_MAX_CLIENTS: u32 = 1_000;
 
-/// What the node needs for itself, whoever connects: log, database and snapshots (some 30), sockets that listen, the
-/// runtime and Icecast's pipes (some 50), two connections to each of fifty nodes and as many that are being made anew
-/// (200), look-ups of names, and clients that are told that there is no place (2 times 64).
+/// Descriptors reserved for the node itself: log, database and snapshots (about 30); listening sockets, the runtime and
+/// Icecast's pipes (about 50); two connections to each of 50 nodes and as many reconnects (200); DNS lookups; and
+/// connections that are being closed because a port is full (2 times 64).
 const OWN: u64 = 512;
 
-/// Connections of one kind: how many there are places for at least, and where nothing is short.
+/// The limit for one kind of connection: its minimum, and its value when descriptors are plentiful.
 struct Share {
     least: u64,
     usual: u64,
 }
 
-/// Beyond the listeners: a source for each of 1,000 mounts, pages, heads on their way, and those about to be refused.
+/// HTTP connections other than listeners: a source for each of 1,000 mounts, pages, incomplete requests, and clients
+/// about to be refused.
 const FRONT: Share = Share { least: 96, usual: 2_048 };
-/// A client library needs one.
+/// etcd clients. A client library needs one connection.
 const CLIENTS: Share = Share { least: 64, usual: 2_048 };
-/// From all of fifty nodes, with room for such as are being given up.
+/// Connections from 50 nodes, with room for connections that are closing.
 const PEERS: Share = Share { least: 96, usual: 1_024 };
-/// Only truncated answers and tests come over TCP.
+/// DNS over TCP, which is used only after truncated responses and by tests.
 const DNS: Share = Share { least: 16, usual: 256 };
-/// Who administers the cluster, with scripts.
+/// Connections to the admin socket, from administrators and their scripts.
 const ADMIN: Share = Share { least: 16, usual: 128 };
-/// One for each mount that the local Icecast has.
+/// One connection for each mount on the local Icecast.
 const FEEDS: Share = Share { least: 32, usual: 1_024 };
 
-/// Audio connections in a large cluster with lossy links: 32 to and from each of fifty nodes. They get what the system grants
-/// beyond [`Places::files_wanted`], half for each direction, and their absence is no reason for a complaint.
+/// Audio connections in a large cluster with lossy links: 32 to and from each of 50 nodes. They get the descriptors
+/// granted beyond [`ConnectionLimits::files_wanted`], half for each direction. A shortage causes no warning.
 const AUDIO: u64 = 2 * 1_600;
 
 const SHARES: [Share; 6] = [FRONT, CLIENTS, PEERS, DNS, ADMIN, FEEDS];
 
-/// How many connections of each kind a node may have at a time, all its addresses together.
+/// The maximum number of concurrent connections of each kind, across all of a node's addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Places {
-    /// Listeners: as many as `--max-clients` says, or fewer.
+    /// Listeners: `--max-clients`, or fewer if descriptors are short.
     pub listeners: u32,
-    /// Of the front beyond them: sources, pages, and heads on their way.
+    /// Other HTTP connections: sources, pages and incomplete requests.
     pub front: usize,
-    /// Of etcd's clients and `radioctl --server`.
+    /// Connections from etcd clients and `radioctl --server`.
     pub clients: usize,
-    /// That other nodes have made.
+    /// Incoming connections from other nodes.
     pub peers: usize,
-    /// Of resolvers that ask over TCP.
+    /// DNS connections over TCP.
     pub dns: usize,
-    /// By the admin socket.
+    /// Connections to the admin socket.
     pub admin: usize,
-    /// To the local Icecast, one for each mount that it is fed.
+    /// Connections to the local Icecast, one per mount.
     pub feeds: usize,
-    /// Listeners that were asked for.
+    /// The value of `--max-clients`.
     asked: u32,
-    /// Files that the system grants.
+    /// The open-file limit.
     granted: u64,
 }
 
 impl Places {
-    /// How many open files a node asks the system for that may have so many listeners.
+    /// Returns the open-file limit needed for `max_clients` listeners and the usual limits on all other ports.
     #[must_use]
     pub fn files_wanted(max_clients: u32) -> u64 {
         OWN + u64::from(max_clients) + SHARES.iter().map(|share| share.usual).sum::<u64>()
     }
 
-    /// How many open files a node can make use of.
+    /// Returns the highest useful open-file limit, which includes the extra audio connections.
     #[must_use]
     pub fn files_useful(max_clients: u32) -> u64 {
         Self::files_wanted(max_clients) + AUDIO
     }
 
-    /// How many it needs to have any listener at all.
+    /// Returns the lowest open-file limit that allows one listener.
     #[must_use]
     pub fn files_needed() -> u64 {
         OWN + SHARES.iter().map(|share| share.least).sum::<u64>() + 1
     }
 
-    /// Shares out what the system grants: to each the least that it needs, then to listeners, then to all others alike.
-    /// `None` where there is nothing for a listener.
+    /// Divides `granted` descriptors. Each kind gets its minimum, then listeners get their share, and the rest is split
+    /// proportionally. Returns `None` if no descriptor is left for a listener.
     #[must_use]
     pub fn new(max_clients: u32, granted: u64) -> Option<Self> {
         let free = (granted + 1).checked_sub(Self::files_needed()).filter(|free| *free > 0)?;
@@ -106,46 +108,47 @@ impl Places {
         })
     }
 
-    /// Listeners that were asked for.
+    /// The number of listeners requested with `--max-clients`.
     #[must_use]
     pub fn asked(&self) -> u32 {
         self.asked
     }
 
-    /// What to tell the administrator where the system grants less than the options ask for; of this process, `it`.
+    /// Returns a warning for the administrator if the open-file limit is too low for `--max-clients`.
     #[must_use]
     pub fn complaint(&self) -> Option<String> {
         let (Self { listeners, asked, granted, .. }, wanted) = (self, Self::files_wanted(self.asked));
         (*granted < wanted).then(|| {
             let taken = if listeners < asked { format!("only {listeners} listeners") } else { "fewer clients".to_owned() };
             format!(
-                "it may open {granted} files, and --max-clients {asked} asks for {wanted}, so that it takes {taken}; set \
-                 LimitNOFILE={wanted} in its unit, or ulimit -n, or docker run --ulimit nofile={wanted}"
+                "the open-file limit is {granted}, but --max-clients {asked} needs {wanted}, so the node accepts {taken}; set \
+                 LimitNOFILE={wanted} in its systemd unit, or use ulimit -n or docker run --ulimit nofile={wanted}"
             )
         })
     }
 }
 
 impl Default for Places {
-    /// As with no options, where nothing is short.
+    /// The limits for the default options, with enough descriptors.
     fn default() -> Self {
         let granted = Self::files_wanted(DEFAULT_MAX_CLIENTS);
-        Self::new(DEFAULT_MAX_CLIENTS, granted).expect("what is wanted is enough")
+        Self::new(DEFAULT_MAX_CLIENTS, granted).expect("files_wanted is at least files_needed")
     }
 }
 
-/// How far this process may raise its bound on open files.
+/// Returns the hard limit on open files.
 #[must_use]
 pub fn hard_limit() -> u64 {
     getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX)
 }
 
-/// Raises the bound on open files to `wanted`, or as far as the system lets this process; how many it may open then.
+/// Raises the soft limit on open files to `wanted`, capped at the hard limit. Returns the resulting soft limit.
 pub fn raise(wanted: u64) -> u64 {
     let now = getrlimit(Resource::Nofile);
     let most = now.maximum.unwrap_or(u64::MAX);
     let current = now.current.unwrap_or(u64::MAX);
-    // Not to the most that there is: some systems have a billion, over which children may loop.
+    // Do not simply use the hard limit: it is a billion on some systems, and child processes may loop over all
+    // descriptors.
     let wanted = wanted.max(current).min(most);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum: now.maximum });
     if raised.is_ok() { wanted } else { current }
@@ -161,12 +164,12 @@ mod tests {
             + [front, clients, peers, dns, admin, feeds].map(|places| places as u64).iter().sum::<u64>()
     }
 
-    /// 8,192 files were asked for whatever the options said, and ports had places for more: full ones ended the node.
+    /// If the port limits added up to more than the open-file limit, full ports would make the node exit.
     #[test]
     fn the_ports_together_always_leave_what_the_node_needs_for_itself() {
         for max_clients in [1, 10, 1_000, 20_000, u32::MAX] {
             for granted in [Places::files_needed(), 1_024, 4_096, 8_192, 20_000, 1 << 20, 1 << 40] {
-                let places = Places::new(max_clients, granted).expect("it is enough for one listener");
+                let places = Places::new(max_clients, granted).expect("the limit allows one listener");
                 assert!(places.listeners > 0 && places.listeners <= max_clients);
                 assert!(all(&places) + OWN <= granted, "{max_clients} of {granted}: {places:?}");
             }
@@ -202,3 +205,5 @@ mod tests {
         assert!(complaint.contains("only 7360 listeners") && complaint.contains("LimitNOFILE=27040"), "{complaint}");
     }
 }
+
+//~ OWN>RESERVED Share>Quota share>quota SHARES>QUOTAS least>min FRONT>HTTP front>http Places>ConnectionLimits places#0>limit_for places#1>limit places#9>limits places#11>limit places#13>limits places#17>limits places#22>limits places#27>limits asked>requested_listeners complaint>shortage_warning most>hard all>total the_ports_together_always_leave_what_the_node_needs_for_itself>limits_always_leave_the_reserved_descriptors what_is_asked_for_is_enough_for_all_and_no_complaint>wanted_files_give_full_limits_without_warning listeners_come_first_and_what_is_short_is_said_with_what_to_do>shortage_favours_listeners_and_warning_names_the_fix

@@ -1,52 +1,53 @@
-//! How fast a source is read: as fast as it plays. One that sends a file as fast as its line can would fill the logs faster than
-//! anybody hears them, and its middle would be lost.
+//! Limits reading from a source to real time. A source that uploads a file at line speed would otherwise overrun the
+//! mount log, and listeners would miss the middle of the file.
 
 use std::time::{Duration, Instant};
 
-/// What a source may be ahead of time: what it gathered while it connected, a segment of HLS. Listeners get it at once.
+/// How far a source may run ahead of real time, to allow for audio buffered while connecting or for an HLS segment.
+/// Listeners receive this audio at once.
 const AHEAD_US_MAX: i64 = 10_000_000;
-/// What it may make up after its line stood still: as much as a log keeps.
+/// How much a source may catch up after a network stall. Equal to what a mount log retains.
 const BEHIND_US_MAX: i64 = 40_000_000;
-/// What one frame counts at most: a time code that jumps is no sound.
+/// Cap on the duration counted for one frame, so that a timestamp jump does not count as audio.
 const FRAME_US_MAX: i64 = 2_000_000;
-/// The longest wait: by what one read brings of the slowest streams.
+/// Maximum delay between reads. One read of a stream with the lowest bitrate holds about this much audio.
 const WAIT_US_MAX: i64 = 4_000_000;
-/// Sound cards' clocks are not ours: one that is a two-hundredth faster is never held up.
+/// Tolerated drift of a sound card's clock: a source that is up to 1/200 fast is never throttled.
 const DRIFT: i64 = 200;
 
-/// How far a source is ahead of time.
+/// Tracks how far a source is ahead of real time, and computes the delay before the next read.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     ahead_us: i64,
-    /// How far it may be.
+    /// The lead at which throttling starts.
     ahead_us_max: i64,
-    /// By what part it may be faster.
+    /// The source may run fast by one part in this many.
     drift: i64,
     at: Instant,
 }
 
 impl Pace {
-    /// For a source that begins now.
+    /// Creates a pacer for a source that starts at `now`.
     #[must_use]
     pub fn new(now: Instant) -> Self {
         Self { ahead_us: 0, ahead_us_max: AHEAD_US_MAX, drift: DRIFT, at: now }
     }
 
-    /// For one that may only be so far ahead of time, and is read evenly then though it comes in large pieces.
+    /// Creates a pacer that allows a lead of only `ahead`, so that input arriving in large segments is read evenly.
     #[must_use]
     pub fn even(now: Instant, ahead: Duration) -> Self {
         let ahead_us_max = i64::try_from(ahead.as_micros()).unwrap_or(i64::MAX).min(AHEAD_US_MAX);
-        // Its reserve is what is ahead: read a little too fast, that would be gone within an hour.
+        // No drift allowance: reading slightly too fast would drain the source's buffer within an hour.
         Self { ahead_us_max, drift: i64::MAX, ..Self::new(now) }
     }
 
-    /// Lets it make up as much as one whose line stood still.
+    /// Grants the source the full catch-up allowance, as after a network stall.
     pub fn make_up(&mut self) {
         self.ahead_us = -BEHIND_US_MAX;
     }
 
-    /// Frames came that play so long, in microseconds; how long to wait before more is read. Frames that do not say how long they
-    /// play are never waited for.
+    /// Accounts for received frames and returns the delay before the next read. Frames of unknown duration add no
+    /// delay.
     pub fn take(&mut self, now: Instant, durations_us: impl Iterator<Item = u32>) -> Duration {
         let passed = i64::try_from(now.saturating_duration_since(self.at).as_micros()).unwrap_or(i64::MAX);
         let passed = passed.saturating_add(passed / self.drift);
@@ -62,7 +63,8 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// Reads `reads` times a second's worth of frames, each `every_ms` after the one before or as soon as it may; how long it took.
+    /// Reads one second of audio `reads` times, waiting `every_ms` plus the pacer's delay each time. Returns the
+    /// elapsed time.
     fn read(pace: &mut Pace, from: Instant, reads: u32, every_ms: u64) -> Duration {
         let mut now = from;
         for _ in 0..reads {
@@ -71,7 +73,7 @@ mod tests {
         now - from
     }
 
-    /// Of a recording that was sent as a file, listeners heard the beginning and the end.
+    /// Without pacing, listeners hear only the start and the end of an uploaded file.
     #[test]
     fn a_file_is_read_as_fast_as_it_plays() {
         let began = Instant::now();
@@ -83,8 +85,8 @@ mod tests {
     fn a_living_source_is_never_waited_for() {
         let began = Instant::now();
         let mut pace = Pace::new(began);
-        assert_eq!(read(&mut pace, began, 100_000, 996).as_millis(), 99_600_000, "though its clock is fast");
-        // Its line stood still, and half a minute comes at once.
+        assert_eq!(read(&mut pace, began, 100_000, 996).as_millis(), 99_600_000, "a slightly fast clock is tolerated");
+        // After a network stall, 30 s of audio arrive at once.
         let later = began + Duration::from_secs(200_000);
         assert_eq!(read(&mut pace, later, 30, 0), Duration::ZERO);
     }
@@ -95,15 +97,15 @@ mod tests {
         let mut pace = Pace::new(began);
         pace.make_up();
         assert_eq!(read(&mut pace, began, 30, 0), Duration::ZERO);
-        assert!(read(&mut pace, began, 100, 0) > Duration::from_secs(70), "and no more than that");
+        assert!(read(&mut pace, began, 100, 0) > Duration::from_secs(70), "the catch-up allowance is limited");
     }
 
-    /// Players of a stream that came each ten seconds ran dry between two pieces.
+    /// If a stream arrives in 10 s segments and is not smoothed, players underrun between segments.
     #[test]
     fn what_comes_in_pieces_is_read_evenly() {
         let began = Instant::now();
         let mut pace = Pace::even(began, Duration::from_secs(5));
-        assert_eq!(read(&mut pace, began, 5, 0), Duration::ZERO, "who listens has something to begin with");
+        assert_eq!(read(&mut pace, began, 5, 0), Duration::ZERO, "the first 5 s are read at once");
         let waits: Vec<_> =
             (5..30).map(|second| read(&mut pace, began + Duration::from_secs(second - 5), 1, 0).as_millis()).collect();
         assert!(waits.iter().all(|wait| (850..=1_000).contains(wait)), "{waits:?}");
@@ -118,3 +120,5 @@ mod tests {
         assert_eq!(pace.take(began + Duration::from_secs(9), std::iter::repeat_n(0, 1_000)), Duration::ZERO);
     }
 }
+
+//~ Pace>Pacer pace>pacer make_up>allow_catch_up take>record passed>elapsed_us plays>audio_us a_living_source_is_never_waited_for>live_source_is_never_throttled who_comes_back_with_half_a_minute_is_read_at_once>reconnected_source_may_catch_up_at_once what_comes_in_pieces_is_read_evenly>segmented_input_is_read_evenly what_says_nonsense_is_not_stopped_by_it>absurd_frame_durations_do_not_stall_the_source

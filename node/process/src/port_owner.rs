@@ -1,4 +1,4 @@
-//! Why a port cannot be had, in words for who runs the machine: whose it is, as far as this process may know.
+//! Explains to the administrator why a port cannot be bound, and names the process that holds it if possible.
 
 use std::{
     fs,
@@ -9,12 +9,11 @@ use std::{
 
 use crate::{port_service, socket_unit};
 
-/// The system's tables of sockets, and the state that those which have a port are in there (`proc(5)`).
+/// The kernel's socket tables, each with the state code of a listening or bound socket (`proc(5)`).
 const TABLES: [(&str, &str); 4] =
     [("/proc/net/tcp", "0A"), ("/proc/net/tcp6", "0A"), ("/proc/net/udp", "07"), ("/proc/net/udp6", "07")];
 
-/// Why `addr` cannot be listened at. Looks through all processes where another program has the port: not for
-/// the runtime's threads.
+/// Explains why binding `addr` failed. May scan all processes, so do not call it on an async runtime thread.
 #[must_use]
 pub fn why(addr: SocketAddr, error: &io::Error) -> String {
     match error.kind() {
@@ -26,19 +25,19 @@ pub fn why(addr: SocketAddr, error: &io::Error) -> String {
         },
         ErrorKind::PermissionDenied if socket_unit::has_failed() => port_service::socket_unit_failure(),
         ErrorKind::PermissionDenied => {
-            "this user may not, since ports below 1024 take root, CAP_NET_BIND_SERVICE, or autoradio-node.socket".into()
+            "permission denied: ports below 1024 need root, CAP_NET_BIND_SERVICE, or autoradio-node.socket".into()
         }
         ErrorKind::AddrNotAvailable => "no interface of this machine has this address".into(),
         _ => error.to_string(),
     }
 }
 
-/// [`why`], off the runtime's threads.
+/// Runs [`explain_blocking`] on a blocking thread.
 pub async fn explain(addr: SocketAddr, error: io::Error) -> String {
     tokio::task::spawn_blocking(move || why(addr, &error)).await.unwrap_or_else(|error| error.to_string())
 }
 
-/// The program that has the port, where this user may see it.
+/// Returns the process that holds the port, if this user may inspect it.
 fn owner(addr: SocketAddr) -> Option<String> {
     let inodes: Vec<String> = TABLES
         .iter()
@@ -60,20 +59,20 @@ fn owner(addr: SocketAddr) -> Option<String> {
     processes.map(program).next()
 }
 
-/// A process by name and number.
+/// Describes a process by its name and PID.
 #[must_use]
 pub fn program(id: u32) -> String {
     let name = fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
     let name = match name.trim() {
         "" => "a program",
-        // The kernel keeps fifteen letters.
+        // The kernel truncates the name to 15 bytes.
         "autoradio-node" => "another autoradio-node",
         name => name,
     };
     format!("{} (process {id})", name.escape_debug())
 }
 
-/// The inodes of a table's sockets in `state` that keep others from `addr`.
+/// Returns the inodes of the sockets in `table` that are in `state` and conflict with `addr`.
 fn sockets(table: &str, state: &str, addr: SocketAddr) -> Vec<String> {
     let socket = |line: &str| {
         let mut fields = line.split_whitespace();
@@ -87,7 +86,7 @@ fn sockets(table: &str, state: &str, addr: SocketAddr) -> Vec<String> {
     table.lines().skip(1).filter_map(socket).collect()
 }
 
-/// An address as the kernel prints it: numbers of 32 bits, each in the machine's own order.
+/// Parses an address as the kernel prints it: 32-bit hexadecimal words in native byte order.
 fn read_ip(text: &str) -> Option<IpAddr> {
     let part = |at: usize| Some(u32::from_str_radix(text.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
     if text.len() == 8 {
@@ -129,3 +128,5 @@ mod tests {
         assert_eq!((read_ip("xyz"), read_ip("0000000000")), (None, None));
     }
 }
+
+//~ why>explain_blocking has_one>holds_socket said>message

@@ -1,5 +1,6 @@
-//! Which of systemd's services has a port, and what to do about it. A process that is not root cannot look into others, but the
-//! kernel tells everybody a socket's control group. Runs a program: not for the runtime's threads.
+//! Finds the systemd service that holds a port, and suggests a fix. Only root can inspect other users' processes, but
+//! any user can read a socket's control group. These functions run `ss`, so do not call them on an async runtime
+//! thread.
 
 use std::process::Command;
 
@@ -9,7 +10,7 @@ use crate::socket_unit;
 
 const GUIDE: &str = "/usr/share/doc/autoradio-server/docs/operations.md";
 
-/// The service that listens at a port, with the cure.
+/// Returns a message that names the service listening on `port` and how to free the port.
 #[must_use]
 pub fn conflict(port: u16) -> Option<String> {
     let listed = Command::new("ss").args(["-Hlntu", "--cgroup", &format!("sport = :{port}")]).output().ok()?;
@@ -17,12 +18,14 @@ pub fn conflict(port: u16) -> Option<String> {
     service(&listed).map(|name| format!("{name} has port {port} ({})", cure(name)))
 }
 
-/// Why the socket unit gave no ports.
+/// Explains why the socket unit failed to provide its ports.
 #[must_use]
 pub fn socket_unit_failure() -> String {
     let mut reasons: Vec<String> = socket_unit::PORTS.into_iter().filter_map(conflict).collect();
     if reasons.is_empty() {
-        reasons.push("systemctl status autoradio-node.socket says why, and ss -tulpn who has which port".into());
+        reasons.push(
+            "systemctl status autoradio-node.socket shows why, and ss -tulpn shows which ports are in use".into(),
+        );
     }
     format!("autoradio-node.socket did not start: {}; then: systemctl restart autoradio-node", reasons.join("; "))
 }
@@ -36,9 +39,9 @@ fn cure(name: &str) -> String {
     let stop = format!("systemctl disable --now {}", shell::quote(name));
     match name {
         "systemd-resolved" => "set DNSStubListener=no in /etc/systemd/resolved.conf, and restart it".into(),
-        "icecast2" => format!("a node runs an Icecast of its own: {stop}"),
+        "icecast2" => format!("a node runs its own Icecast: {stop}"),
         "etcd" => format!(
-            "to take its members' addresses over, leave /etc/default/etcd as it is and run on each of them: {stop}; for its \
+            "to take its members' addresses over, leave /etc/default/etcd as it is and run on each member: {stop}; to keep the \
              keys see \"Take over from etcd\" in {GUIDE}"
         ),
         _ => format!("{stop}, or see \"Share a machine\" in {GUIDE}"),
@@ -60,3 +63,5 @@ mod tests {
         }
     }
 }
+
+//~ cure>suggest_fix

@@ -1,16 +1,16 @@
-//! What is kept for an answer until its client has taken it: who makes the answer puts it into the answer's extensions, and the
-//! port that sends it lets go of it.
+//! Keeps a resource alive until a response has been sent. The handler puts a guard into the response's extensions, and
+//! the server drops it after sending.
 
 use std::{any::Any, fmt, sync::Arc};
 
-/// Held until the answer was sent, or its client has gone.
+/// Holds a value until the response has been sent or the client has disconnected.
 #[derive(Clone)]
 pub struct UntilTaken {
     _held: Arc<dyn Any + Send + Sync>,
 }
 
 impl UntilTaken {
-    /// Holds this.
+    /// Wraps the value to keep alive.
     pub fn new(held: impl Any + Send + Sync) -> Self {
         Self { _held: Arc::new(held) }
     }
@@ -18,6 +18,8 @@ impl UntilTaken {
 
 impl fmt::Debug for UntilTaken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("UntilTaken")
+        f.write_str("ResponseGuard")
     }
 }
+
+//~ UntilTaken>ResponseGuard

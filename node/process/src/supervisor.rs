@@ -1,9 +1,9 @@
-//! Tasks that a node needs for as long as it runs. Each has an owner, who begins it anew where it panics, or ends before it
-//! was told to: a node without one of them would look like one, and do only a part of its work.
+//! Restarts background tasks that panic or return early. A node that lost such a task would look healthy but do only
+//! part of its work.
 //!
-//! The process does not end for it. What makes a task panic would be there after a restart, too, and on the other nodes
-//! besides; most of them can be done without for a moment while sound goes on. What the consensus cannot do without ends it
-//! (`raft-store/src/critical_tasks.rs`), and the process with it.
+//! A failed task does not terminate the process. The cause of a panic would probably recur after a restart, and on
+//! other nodes too, while audio can keep playing without most tasks for a moment. Tasks that Raft depends on are the
+//! exception: their failure stops Raft and the process (`raft-store/src/critical_tasks.rs`).
 
 use std::{
     panic::AssertUnwindSafe,
@@ -17,13 +17,14 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::backoff::Backoff;
 
-/// First and longest wait before one is begun anew. One that has run for longer than the longest is well.
+/// Initial and maximum restart delay. A task that runs for longer than the maximum resets the backoff.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
-/// What a task does, with what is its own.
+/// One run of a task, which borrows the task's state.
 pub type Work<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-/// A task with what is its own, whatever that is: so the loop around it, and tokio's, are compiled once and not for each of fifty.
+/// A type-erased task with its state, so that the restart loop and tokio's task code are compiled once instead of about
+/// 50 times.
 trait Task: Send {
     fn begin(&mut self, stop: CancellationToken) -> Work<'_>;
 }
@@ -34,7 +35,7 @@ impl<T: Send, F: for<'a> FnMut(&'a mut T, CancellationToken) -> Work<'a> + Send>
     }
 }
 
-/// Owns such tasks. Cheap to clone.
+/// Spawns background tasks and restarts them when they fail. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Lasting {
     tasks: TaskTracker,
@@ -43,19 +44,21 @@ pub struct Lasting {
 }
 
 impl Lasting {
-    /// Tasks that are counted by `tasks`, and end with `stop`; those that are begun anew are counted by `broken`.
+    /// Creates a supervisor that spawns on `tasks`, shuts down on `stop` and counts restarts in `restarts`.
     #[must_use]
     pub fn new(tasks: TaskTracker, stop: CancellationToken, broken: Counter) -> Self {
         Self { tasks, stop, broken }
     }
 
-    /// The same owner, of tasks that end with `stop`: with the node's, or before.
+    /// Returns a supervisor whose tasks end when `stop` is cancelled. That must happen no later than the node's
+    /// shutdown.
     #[must_use]
     pub fn until(&self, stop: CancellationToken) -> Self {
         Self { stop, ..self.clone() }
     }
 
-    /// Keeps a task running until the node stops. It is handed `own` each time, as it left it, and the token to end by.
+    /// Keeps a task running until shutdown. Each run receives `state`, as the previous run left it, and the shutdown
+    /// token.
     pub fn keep<T: Send + 'static>(
         &self,
         what: &'static str,
@@ -65,7 +68,7 @@ impl Lasting {
         self.spawn(what, Box::new((own, run)), false);
     }
 
-    /// The same for a task that has an end of its own.
+    /// Like [`Self::supervise`], for a task that may complete. It is restarted only after a panic.
     pub fn finish<T: Send + 'static>(
         &self,
         what: &'static str,
@@ -84,14 +87,14 @@ impl Lasting {
         loop {
             let began = Instant::now();
             let work = async { task.begin(self.stop.clone()).await };
-            // What was half done when it panicked is the task's own: it looks at the world anew.
+            // A panic can leave only the task's own state half updated, and each run re-reads the node's state.
             let ended = AssertUnwindSafe(work).catch_unwind().await;
             if self.stop.is_cancelled() || (may_end && ended.is_ok()) {
                 return;
             }
             self.broken.inc();
             let how = if ended.is_ok() { "ended" } else { "panicked" };
-            tracing::error!("{what} has {how}, which is a bug; it is begun anew");
+            tracing::error!("{what} has {how}, which is a bug; restarting it");
             if began.elapsed() > AGAIN.1 {
                 backoff.reset();
             }
@@ -112,10 +115,10 @@ mod tests {
 
     async fn all_ended(lasting: &Lasting) {
         lasting.tasks.close();
-        tokio::time::timeout(Duration::from_secs(10), lasting.tasks.wait()).await.expect("they end when told to");
+        tokio::time::timeout(Duration::from_secs(10), lasting.tasks.wait()).await.expect("the tasks end in time");
     }
 
-    /// Sources were claimed by nobody, or no port was listened at, until somebody started the node again.
+    /// Without restarts, a failed task could leave sources unclaimed or a port closed until the node was restarted.
     #[tokio::test]
     async fn what_panics_or_ends_is_begun_anew_with_what_it_had() {
         let lasting = lasting();
@@ -123,7 +126,7 @@ mod tests {
         lasting.keep("a task", (0, sender), |(life, sender), stop| {
             Box::pin(async move {
                 *life += 1;
-                sender.send(*life).expect("it is waited for");
+                sender.send(*life).expect("the receiver is alive");
                 match life {
                     1 => panic!("on purpose"),
                     2 => {}
@@ -137,7 +140,7 @@ mod tests {
         assert_eq!(lasting.broken.get(), 2);
         lasting.stop.cancel();
         all_ended(&lasting).await;
-        assert_eq!(lives.recv().await, None, "its end was wanted");
+        assert_eq!(lives.recv().await, None, "the task is not restarted after shutdown");
     }
 
     #[tokio::test]
@@ -153,3 +156,5 @@ mod tests {
         assert_eq!(lasting.broken.get(), 1);
     }
 }
+
+//~ AGAIN>RESTART_DELAY Work>TaskFuture Lasting>Supervisor lasting>supervisor broken>restarts keep>supervise finish>supervise_to_completion own>state what>name begin>start life>attempt lives>attempts what_panics_or_ends_is_begun_anew_with_what_it_had>task_that_panics_or_returns_is_restarted_with_its_state what_may_end_does_when_it_is_done_and_not_by_a_panic>finite_task_is_restarted_only_after_a_panic

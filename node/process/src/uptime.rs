@@ -1,4 +1,4 @@
-//! Since when a node runs, and whether it is ready.
+//! A node's start time and readiness.
 
 use std::{
     sync::{
@@ -10,7 +10,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 
-/// Since when a node runs, and whether it is ready. Cheap to clone, all clones are one.
+/// A node's start time and readiness. Clones are cheap and share the same state.
 #[derive(Clone, Debug)]
 pub struct Life {
     started: Instant,
@@ -19,19 +19,19 @@ pub struct Life {
 }
 
 impl Default for Life {
-    /// Begins now, unready.
+    /// Starts counting now, in the not-ready state.
     fn default() -> Self {
         Self { started: Instant::now(), started_at: Timestamp::now(), ready: Arc::default() }
     }
 }
 
 impl Life {
-    /// Says whether the fronts are bound and the node has caught up.
+    /// Records whether the node has bound its ports and caught up with the cluster.
     pub fn set_ready(&self, ready: bool) {
         self.ready.store(ready, Ordering::Relaxed);
     }
 
-    /// What [`Life::set_ready`] was told last.
+    /// Returns the value last passed to [`Lifecycle::set_ready`].
     #[must_use]
     pub fn ready(&self) -> bool {
         self.ready.load(Ordering::Relaxed)
@@ -50,8 +50,9 @@ impl Life {
     }
 }
 
-/// When something began that has run for `uptime`: what the clock said then, unless it was wrong, and by days at that. Those
-/// who watch for restarts need the same answer every time, and a machine that slept has run for less than has passed.
+/// Returns the recorded start time, unless it differs from `now - uptime` by a week or more, which means the clock was
+/// wrong. The recorded time is preferred because restart monitors need a stable value, and `uptime` excludes time in
+/// suspend.
 fn start(said: Timestamp, now: Timestamp, uptime: Duration) -> Timestamp {
     const CLOCK_WRONG: SignedDuration = SignedDuration::from_hours(7 * 24);
     let counted = now - uptime;
@@ -67,9 +68,11 @@ mod tests {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let (now, hour) = (at("2026-12-10T12:00:00Z"), Duration::from_secs(3_600));
         assert_eq!(start(at("2026-12-10T11:00:02Z"), now, hour), at("2026-12-10T11:00:02Z"));
-        assert_eq!(start(at("2026-12-09T11:00:00Z"), now, hour), at("2026-12-09T11:00:00Z"), "it slept for a day");
+        assert_eq!(start(at("2026-12-09T11:00:00Z"), now, hour), at("2026-12-09T11:00:00Z"), "suspended for a day");
         for wrong in ["2099-01-01T00:00:00Z", "1970-01-01T00:00:05Z"] {
             assert_eq!(start(at(wrong), now, hour), at("2026-12-10T11:00:00Z"));
         }
     }
 }
+
+//~ Life>Lifecycle start>start_time said>recorded counted>computed CLOCK_WRONG>CLOCK_ERROR_MAX a_node_that_started_with_a_wrong_clock_does_not_say_so_for_ever>start_time_from_a_wrong_clock_is_corrected

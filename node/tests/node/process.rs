@@ -143,7 +143,7 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     let (mut reader, writer) = io::pipe().unwrap();
     let mut daemon = Daemon::start(FILES, Stdio::null(), writer);
     let status = daemon.get("/status.json").unwrap();
-    assert!(status.contains("it may open 900 files") && status.contains("LimitNOFILE="), "{status}");
+    assert!(status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE="), "{status}");
     let all: Vec<_> =
         (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, LIMIT).ok())).collect();
     // As soon as it has accepted what it will.
@@ -162,7 +162,7 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     drop(daemon);
     let mut said = String::new();
     reader.read_to_string(&mut said).unwrap();
-    assert!(said.contains("it may open 900 files"), "{said}");
+    assert!(said.contains("the open-file limit is 900,"), "{said}");
 }
 
 /// What came out of a connection up to `end`.

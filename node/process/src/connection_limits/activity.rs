@@ -1,4 +1,5 @@
-//! What a connection does, as far as who looks for a place has to know: in one number, since each request changes it.
+//! Tracks whether a connection is busy or idle, for eviction. The state is one atomic word because every request
+//! updates it.
 
 use std::sync::atomic::{
     AtomicU64, AtomicUsize,
@@ -9,38 +10,38 @@ use tokio::sync::Notify;
 
 use super::network_prefix::Block;
 
-/// It was told to go, or has gone.
+/// State of a connection that was evicted or has closed.
 const GONE: usize = usize::MAX;
-/// It was at work when it was looked at, and is not among the silent.
+/// Flag: an eviction scan found the connection busy and removed it from the idle list.
 const PASSED: usize = 1;
-/// It did something since it was looked at.
+/// Flag: a request has completed since the last eviction scan.
 const STIRRED: usize = 2;
-/// It never has to go.
+/// Flag: the connection is exempt from eviction.
 const STAYS: usize = 4;
-/// Each thing under way; all above [`STAYS`].
+/// Added for each request in flight. The count occupies the bits above [`PINNED`].
 const ONE: usize = 8;
 
-/// A connection's seat.
+/// The activity state of one admitted connection.
 #[derive(Debug)]
 pub(super) struct Seat {
     state: AtomicUsize,
-    /// Things begun.
+    /// Total number of requests started.
     begun: AtomicUsize,
-    /// Whose it is; `None` where it has no address.
+    /// The client's network, or `None` if the connection has no IP address.
     pub(super) block: Option<Block>,
-    /// Its place among the silent, 0 for none; changed while the table is held only.
+    /// Position in the idle list, or 0 if unlisted. Changed only while the table is locked.
     pub(super) order: AtomicU64,
     told: Notify,
 }
 
-/// What a seat answers who needs a place.
+/// The result of trying to evict a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// It does nothing, and goes.
+    /// The connection was idle and has been notified to close.
     Goes,
-    /// It is at work.
+    /// The connection has a request in flight or is pinned.
     Works,
-    /// It was at work a moment ago, and has to be asked again.
+    /// The connection was active recently. The next attempt evicts it if it stays idle.
     Stirred,
 }
 
@@ -60,20 +61,20 @@ impl Seat {
         self.state.fetch_update(SeqCst, SeqCst, |state| if state == GONE { None } else { change(state) }).ok()
     }
 
-    /// Something begins; how much is under way with it, or `None` where it has to go.
+    /// Starts a request. Returns the number of requests now in flight, or `None` if the connection was evicted.
     pub(super) fn begin(&self) -> Option<usize> {
         let before = self.change(|state| Some(state + ONE))?;
         self.begun.fetch_add(1, Relaxed);
         Some(before / ONE + 1)
     }
 
-    /// Something has ended; whether it has to be put among the silent again.
+    /// Ends a request. Returns whether the connection must go back on the idle list.
     pub(super) fn end(&self) -> bool {
         let before = self.change(|state| Some((state - ONE) | STIRRED));
         before.is_some_and(|before| before - ONE < STAYS && before & PASSED != 0)
     }
 
-    /// It never has to go from now on; whether that is in time.
+    /// Exempts the connection from eviction. Returns false if it was already evicted.
     pub(super) fn stay(&self) -> bool {
         self.change(|state| Some(state | STAYS)).is_some()
     }
@@ -83,12 +84,12 @@ impl Seat {
         state != GONE && state & STAYS != 0
     }
 
-    /// Whether it is to be put among the silent again, now that it does nothing.
+    /// Clears [`UNLISTED`] if the connection is idle. Returns whether the caller must put it back on the idle list.
     pub(super) fn is_back(&self) -> bool {
         self.change(|state| (state < STAYS && state & PASSED != 0).then_some(state & !PASSED)).is_some()
     }
 
-    /// Asks it to go.
+    /// Evicts the connection unless it is busy, pinned or recently active.
     pub(super) fn ask(&self) -> Answer {
         let before = self.change(|state| {
             Some(match state {
@@ -107,17 +108,17 @@ impl Seat {
         }
     }
 
-    /// It has gone; whether it was told to.
+    /// Marks the connection as closed. Returns whether it had been evicted.
     pub(super) fn leave(&self) -> bool {
         self.state.swap(GONE, SeqCst) == GONE
     }
 
-    /// Waits until it is told to go.
+    /// Waits until the connection is evicted.
     pub(super) async fn told(&self) {
         self.told.notified().await;
     }
 
-    /// Things under way, and things begun.
+    /// Returns the number of requests in flight and the total number started.
     pub(super) fn work(&self) -> (usize, usize) {
         let state = self.state.load(Relaxed);
         (if state == GONE { 0 } else { state / ONE }, self.begun.load(Relaxed))
@@ -133,10 +134,10 @@ mod tests {
         let seat = Seat::new(None);
         assert_eq!((seat.begin(), seat.begin()), (Some(1), Some(2)));
         assert_eq!(seat.ask(), Answer::Works);
-        assert!(!seat.end(), "one thing is under way");
-        assert!(seat.end() && seat.is_back() && !seat.is_back(), "once");
+        assert!(!seat.end(), "one request is still in flight");
+        assert!(seat.end() && seat.is_back() && !seat.is_back(), "the slot is relisted only once");
         assert_eq!((seat.ask(), seat.ask()), (Answer::Stirred, Answer::Goes));
-        assert_eq!((seat.begin(), seat.stay(), seat.end()), (None, false, false), "too late");
+        assert_eq!((seat.begin(), seat.stay(), seat.end()), (None, false, false), "the slot is already evicted");
         assert!(seat.leave());
     }
 
@@ -146,7 +147,9 @@ mod tests {
         assert!(seat.stay() && seat.stays());
         assert_eq!(seat.ask(), Answer::Works);
         assert_eq!(seat.begin(), Some(1));
-        assert!(!seat.end() && !seat.is_back(), "it is no more among the silent");
+        assert!(!seat.end() && !seat.is_back(), "a pinned slot does not return to the idle list");
         assert!(!seat.leave() && !seat.stays());
     }
 }
+
+//~ GONE>CLOSED PASSED>UNLISTED STIRRED>RECENTLY_ACTIVE STAYS>PINNED ONE>ONE_REQUEST Seat>Slot seat>slot begun>requests_started block>prefix told#0>eviction told#3>evicted Answer>EvictOutcome Goes>Evicted Works>Busy Stirred>RecentlyActive stay>pin stays>is_pinned is_back>try_relist ask>try_evict leave>close work>request_counts one_that_does_nothing_goes_and_one_at_work_stays>idle_slot_is_evicted_and_busy_slot_is_not one_that_may_stay_is_never_told_to_go>pinned_slot_is_never_evicted

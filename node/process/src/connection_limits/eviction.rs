@@ -1,4 +1,4 @@
-//! Who has a place, and who does nothing with it.
+//! Counts a port's connections and chooses which idle connection to evict.
 
 use std::{
     cmp::Reverse,
@@ -15,13 +15,14 @@ use super::{
 /// The connections of one network.
 #[derive(Debug, Default)]
 struct Network {
-    /// Counted only where it has a bound: else each listener's household would be kept here.
+    /// Counted only if there is a per-network limit. Otherwise the table would hold an entry for every listener's
+    /// network.
     all: usize,
-    /// Those that did nothing when they were looked at last, the oldest first.
+    /// Connections that were idle when last checked, oldest first.
     silent: BTreeMap<u64, Arc<Seat>>,
 }
 
-/// How soon a network has to give a place back: who has most silent connections, then whose has been silent for longest.
+/// A network's eviction priority: most idle connections first, then the oldest idle connection.
 type Rank = (usize, Reverse<u64>);
 
 impl Network {
@@ -30,31 +31,31 @@ impl Network {
     }
 }
 
-/// What came of asking for a place.
+/// The result of requesting a slot.
 #[derive(Debug)]
 pub(super) enum Entry {
-    /// There is one.
+    /// The connection got a slot.
     Seated(Arc<Seat>),
-    /// There will be, when one of those has gone that were told to.
+    /// The caller must wait until an evicted connection has closed.
     Soon,
-    /// There is none.
+    /// A limit is reached and no connection can be evicted.
     Full(Full),
 }
 
-/// The places of a port.
+/// The connection slots of one port.
 #[derive(Debug)]
 pub(super) struct Table {
     most: usize,
     most_of_network: usize,
     all: usize,
-    /// Those who were told to go, and have their descriptors still.
+    /// Evicted connections that still hold their descriptors.
     leaving: usize,
     networks: BTreeMap<Option<Block>, Network>,
     ranks: BTreeSet<(Rank, Option<Block>)>,
     orders: u64,
 }
 
-/// How many may be on their way out beside those who have a place.
+/// Maximum number of evicted connections that have not closed yet. They do not count against the port's limit.
 const LEAVING_MAX: usize = 64;
 
 impl Table {
@@ -63,7 +64,7 @@ impl Table {
         Self { most, most_of_network, all: 0, leaving: 0, networks, ranks, orders: 0 }
     }
 
-    /// A seat for a connection of this network; somebody who does nothing goes for it where there is none.
+    /// Allocates a slot for a connection from this network. At a limit, evicts an idle connection first.
     pub(super) fn enter(&mut self, block: Option<Block>) -> Entry {
         let has = self.networks.get(&block).map_or(0, |network| network.all);
         let (is_full, has_many) = (self.all >= self.most, block.is_some() && has >= self.most_of_network);
@@ -71,7 +72,7 @@ impl Table {
             if self.leaving >= LEAVING_MAX {
                 return Entry::Soon;
             }
-            // Who has as many as it may have can only be in its own way.
+            // A network at its own limit may evict only its own connections.
             if !self.make_room(has_many.then_some(block)) {
                 let full = if has_many { Full::Network(self.most_of_network) } else { Full::All(self.most) };
                 return Entry::Full(full);
@@ -86,9 +87,9 @@ impl Table {
         Entry::Seated(seat)
     }
 
-    /// Lets one go that does nothing: of this network, or of the one that has most of them.
+    /// Evicts one idle connection from the given network, or else from the network with the most idle connections.
     fn make_room(&mut self, of: Option<Option<Block>>) -> bool {
-        // Each is asked again once, where it has just been at work.
+        // A recently active connection gets a second chance, so each connection may be visited twice.
         for _ in 0..=2 * self.all {
             let block = match of {
                 Some(block) => block,
@@ -113,19 +114,19 @@ impl Table {
         false
     }
 
-    /// A connection has nothing under way any more.
+    /// Puts a connection back on the idle list after its last request has ended.
     pub(super) fn rests(&mut self, seat: &Arc<Seat>) {
         if seat.is_back() {
             self.list(seat);
         }
     }
 
-    /// A connection may stay, whatever it does.
+    /// Removes a pinned connection from the idle list.
     pub(super) fn stays(&mut self, seat: &Arc<Seat>) {
         self.unlist(seat);
     }
 
-    /// A connection has gone; whether somebody waits for that.
+    /// Removes a closed connection. Returns whether it had been evicted, in which case new connections may be waiting.
     pub(super) fn leave(&mut self, seat: &Arc<Seat>) -> bool {
         self.unlist(seat);
         let was_told = seat.leave();
@@ -144,7 +145,7 @@ impl Table {
         }
     }
 
-    /// Puts it behind all that are silent.
+    /// Appends the connection to its network's idle list.
     fn list(&mut self, seat: &Arc<Seat>) {
         self.orders += 1;
         let order = self.orders;
@@ -159,7 +160,7 @@ impl Table {
         }
     }
 
-    /// Changes a network, and with it the order in which they give places back.
+    /// Modifies a network and updates its eviction rank.
     fn change(&mut self, block: Option<Block>, change: impl FnOnce(&mut Network)) {
         let network = self.networks.entry(block).or_default();
         let before = network.rank();
@@ -184,3 +185,5 @@ impl Table {
         self.all == 0 && self.leaving == 0 && self.networks.is_empty() && self.ranks.is_empty()
     }
 }
+
+//~ all>connections silent>idle Entry>Admission Seated>Admitted Soon>Wait Table>SlotTable most>max_connections most_of_network>max_per_network leaving>closing orders>last_order LEAVING_MAX>CLOSING_MAX enter>admit has>network_connections has_many>is_network_full seat>slot block>prefix make_room>evict_one of>only_network rests>mark_idle stays>mark_pinned leave>remove was_told>was_evicted give_back>release is_gone>is_unused

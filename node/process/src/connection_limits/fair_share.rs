@@ -1,7 +1,7 @@
-//! Places that nobody can have all of, and yet as many as there are for those who are many behind one address.
+//! A limit that no single network can exhaust, but that still admits many clients behind one address.
 //!
-//! A fixed bound for each address would shut out a school, or a town behind its mobile network's gateway, or else let a few
-//! machines take everything. So the last quarter of the places is for those who have few.
+//! A low per-address limit would shut out a school or a town behind carrier-grade NAT. A high one would let a few
+//! machines take every slot. Instead, the last quarter of the slots is reserved for networks that hold few.
 
 use std::{
     collections::BTreeMap,
@@ -11,13 +11,13 @@ use std::{
 
 use super::network_prefix::{Block, is_private};
 
-/// One in so many places is kept for those who have few.
+/// One slot in this many is reserved for networks that hold few slots.
 const KEPT: usize = 4;
-/// What is few: a family's players, and those of all families of a site.
+/// A home network, or a whole site, that holds this many slots cannot use the reserved ones.
 const FEW_AT_HOME: usize = 8;
 const FEW_AT_SITE: usize = 64;
 
-/// Places, shared fairly. Cheap to clone, all clones are one.
+/// Shares a fixed number of slots fairly among client networks. Clones are cheap and share the same state.
 #[derive(Clone, Debug)]
 pub struct Fair {
     inner: Arc<Inner>,
@@ -44,16 +44,16 @@ impl Taken {
     }
 }
 
-/// Why there is no place.
+/// Why a slot was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoPlace {
-    /// For anybody.
+    /// All slots are in use.
     Full,
-    /// For this address, which has many.
+    /// Only reserved slots are left, and the client's network already holds many slots.
     TooMany,
 }
 
-/// A place, until it is dropped.
+/// A slot of a [`FairLimiter`]. Dropping the permit releases the slot.
 #[derive(Debug)]
 pub struct Share {
     fair: Fair,
@@ -61,13 +61,13 @@ pub struct Share {
 }
 
 impl Fair {
-    /// So many places.
+    /// Creates a limiter with `max_slots` slots.
     #[must_use]
     pub fn new(most: usize) -> Self {
         Self { inner: Arc::new(Inner { most, taken: Mutex::default() }) }
     }
 
-    /// A place for somebody at this address. Private ones may have all.
+    /// Acquires a slot for a client. Private addresses may also use all reserved slots.
     pub fn take(&self, address: IpAddr) -> Result<Share, NoPlace> {
         let mut taken = self.taken();
         let free = self.inner.most.saturating_sub(taken.all);
@@ -92,11 +92,11 @@ impl Fair {
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.inner.taken.lock().expect("nothing panics while it holds the shares")
+        self.inner.taken.lock().expect("the usage lock is not poisoned")
     }
 }
 
-/// The household, and its site where that is more; none for a private address.
+/// Returns the address's home prefix, and its site prefix if that differs. Returns nothing for a private address.
 fn blocks(address: IpAddr) -> Vec<Block> {
     if is_private(address) {
         return Vec::new();
@@ -125,10 +125,10 @@ mod tests {
     use super::*;
 
     fn ip(text: &str) -> IpAddr {
-        text.parse().expect("it is an address")
+        text.parse().expect("the address is valid")
     }
 
-    /// As many as there are for this address.
+    /// Acquires slots until the limiter refuses one.
     fn fill(fair: &Fair, mut address: impl FnMut(usize) -> IpAddr) -> (Vec<Share>, NoPlace) {
         let mut shares = Vec::new();
         loop {
@@ -145,7 +145,11 @@ mod tests {
         let (school, why) = fill(&fair, |_| ip("192.0.2.1"));
         assert_eq!((school.len(), why), (750, NoPlace::TooMany));
         let (second, why) = fill(&fair, |_| ip("192.0.2.2"));
-        assert_eq!((second.len(), why), (FEW_AT_HOME, NoPlace::TooMany), "however many have many");
+        assert_eq!(
+            (second.len(), why),
+            (FEW_AT_HOME, NoPlace::TooMany),
+            "a second large network gets only a few slots"
+        );
         let (others, why) = fill(&fair, |n| ip(&format!("198.51.{}.{}", n / 250, n % 250)));
         assert_eq!((others.len(), why), (250 - FEW_AT_HOME, NoPlace::Full));
         drop((school, second, others));
@@ -167,3 +171,5 @@ mod tests {
         assert_eq!((proxied.len(), why), (100, NoPlace::Full));
     }
 }
+
+//~ KEPT>RESERVED_DIVISOR FEW_AT_HOME>HOME_THRESHOLD FEW_AT_SITE>SITE_THRESHOLD Fair>FairLimiter fair>limiter most>max_slots Taken>Usage taken>usage all>total by>by_prefix blocks>prefixes block>prefix few>threshold has>count NoPlace>SlotError Share>FairPermit share>permit shares>permits take>acquire a_school_gets_in_and_leaves_room_for_others>one_address_cannot_take_the_reserved_slots who_has_many_prefixes_leaves_room_too>one_ipv6_site_cannot_take_the_reserved_slots a_proxy_beside_the_node_may_have_all>local_proxy_may_take_all_slots

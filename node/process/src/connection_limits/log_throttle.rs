@@ -1,23 +1,23 @@
-//! What is somebody else's to cause is told now and then, not each time.
+//! Rate-limits log messages that remote clients can trigger.
 
 use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
 
-/// How often one thing is told at most.
+/// Minimum interval between two messages of one throttle.
 const EVERY: Duration = Duration::from_secs(10);
 
-/// When something was told last.
+/// Allows one log message every 10 seconds.
 #[derive(Debug, Default)]
 pub struct Seldom {
     told: Mutex<Option<Instant>>,
 }
 
 impl Seldom {
-    /// Whether it is to be told now.
+    /// Returns whether the message may be logged now. If so, starts the next interval.
     pub fn is_due(&self) -> bool {
-        let mut told = self.told.lock().expect("nothing panics while it holds the time");
+        let mut told = self.told.lock().expect("the throttle's lock is not poisoned");
         let is_due = told.is_none_or(|at| at.elapsed() >= EVERY);
         if is_due {
             *told = Some(Instant::now());
@@ -36,3 +36,5 @@ mod tests {
         assert!(seldom.is_due() && !seldom.is_due());
     }
 }
+
+//~ EVERY>INTERVAL Seldom>LogThrottle seldom>throttle told>last_logged it_is_told_once_in_a_while>second_message_within_the_interval_is_suppressed

@@ -1,9 +1,8 @@
-//! Who finds a place at a port: the same for sources and listeners, for etcd's clients, and for the other nodes.
+//! Limits the connections on a port. Used for sources and listeners, etcd clients and other nodes.
 //!
-//! A port has as many places as the system lets this process open files. Whoever can make enough connections could close
-//! it to all others, and take a station off the air without having said a word. So a connection that does nothing has its
-//! place only while nobody else wants it: the oldest silent one gives way, first of the network that has most of them.
-//! One that is at work is never touched.
+//! The open-file limit bounds the connections of each port. An attacker could fill a port with idle connections and
+//! take a station off the air without sending a byte. A full port therefore evicts an idle connection to admit a new
+//! one. It picks the oldest idle connection of the network that has the most. Busy connections are never evicted.
 
 mod activity;
 mod eviction;
@@ -32,24 +31,24 @@ pub use self::{
     network_prefix::Block,
 };
 
-/// How long it is waited for those who were told to go. They have nothing to do but to close.
+/// How long a new connection waits for evicted connections to close. Closing should be almost immediate.
 const LEAVING_LIMIT: Duration = Duration::from_secs(1);
 
-/// Idle time is looked at so often within its limit.
+/// Number of activity checks within one idle timeout.
 const LOOKS: u32 = 8;
 
-/// Why there is no place.
+/// The limit that caused a connection to be refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Full {
-    /// All are at work.
-    #[error("all {0} connections that this node can have there are in use")]
+    /// The port is at its limit and no connection is idle.
+    #[error("all {0} connections that this node allows on this port are in use")]
     All(usize),
-    /// All of this network are.
-    #[error("all {0} connections that one address may have there are in use")]
+    /// The client's network is at its limit and none of its connections is idle.
+    #[error("all {0} connections that one address may have on this port are in use")]
     Network(usize),
 }
 
-/// A port's places. Cheap to clone, all clones are one.
+/// Limits the concurrent connections of one port. Clones are cheap and share the same state.
 #[derive(Clone, Debug)]
 pub struct ConnectionLimits {
     inner: Arc<Inner>,
@@ -59,31 +58,31 @@ pub struct ConnectionLimits {
 struct Inner {
     most: usize,
     table: Mutex<Table>,
-    /// Somebody who was told to go has gone.
+    /// Notified when an evicted connection has closed.
     gone: Notify,
 }
 
 impl ConnectionLimits {
-    /// So many connections at a time.
+    /// Creates a limiter with a total limit and no per-network limit.
     pub fn new(most: usize) -> Self {
         Self::with_networks(most, usize::MAX)
     }
 
-    /// So many, and so many of them of one network.
+    /// Creates a limiter with a total limit and a per-network limit.
     pub fn with_networks(most: usize, most_of_network: usize) -> Self {
         let table = Mutex::new(Table::new(most, most_of_network));
         Self { inner: Arc::new(Inner { most, table, gone: Notify::new() }) }
     }
 
-    /// A place for a connection from this address; `None` for one of this machine's own sockets.
+    /// Admits a connection from this address. Pass `None` for a Unix socket.
     ///
     /// # Errors
-    /// [`Full`].
+    /// [`LimitReached`] if a limit is reached and no connection can be evicted.
     pub async fn enter(&self, from: Option<IpAddr>) -> Result<Guest, Full> {
         let block = from.map(Block::site);
         let wait = async {
             loop {
-                // Before it is looked: who goes meanwhile is heard.
+                // Register before checking the table, so that a close in between is not missed.
                 let gone = self.inner.gone.notified();
                 match self.table().enter(block) {
                     Entry::Seated(seat) => return Ok(Guest { door: self.clone(), seat }),
@@ -97,11 +96,11 @@ impl ConnectionLimits {
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.inner.table.lock().expect("nothing panics while it holds the table")
+        self.inner.table.lock().expect("the slot table's lock is not poisoned")
     }
 }
 
-/// A connection that has a place, until it is dropped. It may have to give way while it does nothing.
+/// A connection's slot, released on drop. The connection may be evicted while it is idle.
 #[derive(Debug)]
 pub struct Guest {
     door: ConnectionLimits,
@@ -109,31 +108,31 @@ pub struct Guest {
 }
 
 impl Guest {
-    /// Something begins that must not be broken off; `None` where the connection has to go already.
+    /// Protects the connection from eviction until the guard is dropped. Returns `None` if it was already evicted.
     pub fn work(&self) -> Option<Work> {
         let under_way = self.seat.begin()?;
         Some(Work { door: self.door.clone(), seat: self.seat.clone(), under_way })
     }
 
-    /// From now on it never has to give way; false where it has to go already.
+    /// Exempts the connection from eviction permanently. Returns false if it was already evicted.
     pub fn stay(&self) -> bool {
         let stays = self.seat.stay();
         self.door.table().stays(&self.seat);
         stays
     }
 
-    /// Whether it never has to give way.
+    /// Whether the connection is exempt from eviction.
     pub fn stays(&self) -> bool {
         self.seat.stays()
     }
 
-    /// Returns when the place is wanted for somebody else.
+    /// Waits until the connection is evicted. The caller must then close it.
     pub async fn must_go(&self) {
         self.seat.told().await;
     }
 
-    /// Returns when nothing was under way for about `limit`, an eighth of it more or less. Looking now and then costs
-    /// requests nothing but two counters.
+    /// Waits until no request has been in flight for `limit`, give or take an eighth. Polling keeps the cost per
+    /// request down to two counter updates.
     pub async fn idle(&self, limit: Duration) {
         let (mut seen, mut quiet) = (self.seat.work().1, 0);
         while quiet < LOOKS {
@@ -153,7 +152,7 @@ impl Drop for Guest {
     }
 }
 
-/// Something that a connection does, until it is dropped.
+/// Marks a request as in flight until the guard is dropped.
 #[derive(Debug)]
 pub struct Work {
     door: ConnectionLimits,
@@ -162,7 +161,7 @@ pub struct Work {
 }
 
 impl Work {
-    /// How much the connection had under way with this.
+    /// The number of requests in flight on the connection when this one started, including this one.
     pub fn under_way(&self) -> usize {
         self.under_way
     }
@@ -178,3 +177,5 @@ impl Drop for Work {
 
 #[cfg(test)]
 mod tests;
+
+//~ LEAVING_LIMIT>CLOSE_TIMEOUT LOOKS>IDLE_CHECKS Full#0>LimitReached ConnectionLimits>ConnectionLimiter most>max_connections most_of_network>max_per_network gone>closed with_networks>with_network_limit enter>admit block>prefix Guest>ConnectionPermit door>limiter seat>slot work>begin_request Work>RequestGuard under_way>in_flight stay>pin stays>is_pinned must_go>evicted quiet>idle_checks begun>started

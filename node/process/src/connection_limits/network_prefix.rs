@@ -1,13 +1,13 @@
-//! Whose an address is, as far as it can be told from outside.
+//! Groups IP addresses by the customer that they probably belong to.
 
 use std::{
     fmt,
     net::{IpAddr, Ipv6Addr},
 };
 
-/// What a household or a server is given of IPv6's addresses, in bits; a phone has one, too.
+/// IPv6 prefix length commonly assigned to a home, a server or a phone.
 const HOME_BITS: u8 = 64;
-/// What a firm, or anybody who asks for it, is given: 65,536 homes.
+/// IPv6 prefix length assigned to a company, or to anyone on request. It holds 65,536 home prefixes.
 const SITE_BITS: u8 = 48;
 
 /// A part of the address space that is probably one customer's.
@@ -18,13 +18,13 @@ pub struct Block {
 }
 
 impl Block {
-    /// An IPv4 address, or the IPv6 prefix of a household.
+    /// Returns the IPv4 address itself, or the /64 of an IPv6 address.
     pub fn home(address: IpAddr) -> Self {
         Self::of(address, HOME_BITS)
     }
 
-    /// An IPv4 address, or the largest IPv6 prefix that a customer is commonly given: who has it could come from another
-    /// household each time.
+    /// Returns the IPv4 address itself, or the /48 of an IPv6 address. That is the largest common assignment, and its
+    /// owner could use a different /64 for each connection.
     pub fn site(address: IpAddr) -> Self {
         Self::of(address, SITE_BITS)
     }
@@ -46,8 +46,8 @@ impl fmt::Display for Block {
     }
 }
 
-/// Whether many may come from this address that is not the internet's: a proxy on this machine or beside it, a container's
-/// gateway, a network behind the same router.
+/// Whether the address is loopback, private or link-local. Many clients may share such an address, for example behind a
+/// local proxy, a container gateway or a router.
 pub(super) fn is_private(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(four) => four.is_loopback() || four.is_private() || four.is_link_local(),
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     fn ip(text: &str) -> IpAddr {
-        text.parse().expect("it is an address")
+        text.parse().expect("the address is valid")
     }
 
     #[test]
@@ -83,3 +83,5 @@ mod tests {
         }
     }
 }
+
+//~ Block>NetworkPrefix four>v4 six>v6 neighbours_in_a_prefix_are_one_and_ipv4_is_the_same_by_either_protocol>addresses_are_grouped_by_prefix_and_mapped_ipv4_is_canonical addresses_that_are_not_the_internets_are_known>private_addresses_are_recognized
