@@ -1,4 +1,4 @@
-//! AAC in ADTS.
+//! Parses AAC in ADTS framing.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -11,17 +11,17 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// A header without its checksum.
+/// Header size, excluding the optional checksum.
 pub(crate) const HEADER_BYTES: usize = 7;
 const CHECKSUM_BYTES: usize = 2;
 pub(crate) const BLOCK_SAMPLES: u32 = 1024;
-/// By the header's index; 13 and 14 are reserved, 15 is forbidden.
+/// Sample rates by header index. Indexes 13 and 14 are reserved, and 15 is forbidden.
 pub(crate) const RATES_HZ: [u32; 13] =
     [96_000, 88_200, 64_000, 48_000, 44_100, 32_000, 24_000, 22_050, 16_000, 12_000, 11_025, 8_000, 7_350];
-/// Channels by the header's configuration; for 0 the stream itself says, deeper than is looked here.
+/// Channel counts by channel configuration. For configuration 0 the layout is in the payload, which is not parsed here.
 const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];
 
-/// ADTS's headers.
+/// Recognizes ADTS frame headers.
 #[derive(Debug, Default)]
 pub(crate) struct Adts;
 
@@ -39,7 +39,7 @@ impl Codec for Adts {
 }
 
 fn parse([sync, flags, codec, upper, middle, lower, blocks]: [u8; HEADER_BYTES]) -> Option<Header> {
-    // The sync word's end, and a layer of 0.
+    // Check the 12-bit sync word and that the layer is 0.
     if sync != 0xff || flags & 0xf6 != 0xf0 {
         return None;
     }
@@ -48,12 +48,12 @@ fn parse([sync, flags, codec, upper, middle, lower, blocks]: [u8; HEADER_BYTES])
     let len = usize::from(upper & 3) << 11 | usize::from(middle) << 3 | usize::from(lower >> 5);
     let header_bytes = HEADER_BYTES + if flags & 1 == 0 { CHECKSUM_BYTES } else { 0 };
     let samples = BLOCK_SAMPLES * (u32::from(blocks & 3) + 1);
-    // Version, profile, rate, channels; not the private bit.
+    // The key covers version, profile, sample rate and channels, but not the private bit.
     let key = u32::from_be_bytes([0, flags & 0x08, codec & 0xfd, upper & 0xc0]);
     (len > header_bytes).then_some(Header { key, len, samples, rate_hz, channels, kbit_per_s: 0 })
 }
 
-/// Cuts ADTS into its frames.
+/// Splits an ADTS stream into frames.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AdtsParser(FrameScanner<Adts>);
 
@@ -66,7 +66,7 @@ impl AdtsParser {
         self.0.finish()
     }
 
-    /// `aac 44100 Hz stereo`: as the core codec sees it, since HE-AAC's doubling is not in the header.
+    /// Describes the core codec, such as `aac 44100 Hz stereo`. The header does not show HE-AAC's doubled sample rate.
     pub(crate) fn describe(&self) -> String {
         let Some(header) = self.0.last() else { return String::new() };
         format!("aac {} Hz{}", header.rate_hz, channels_name(header.channels))

@@ -1,4 +1,5 @@
-//! What a sender keeps of its stream: the last half minute, numbered, so that it can go on wherever a mount log ends.
+//! A sender's resend buffer. It keeps the last 30 s of the stream, numbered, so that the sender can resume wherever a
+//! mount log ends.
 
 use std::collections::VecDeque;
 
@@ -9,54 +10,55 @@ use crate::{Cut, FrameKind, Numbered, Piece};
 #[cfg(test)]
 mod tests;
 
-/// Less than a mount log keeps: all of it may come at once, and must still be there when the other nodes ask.
+/// Less than a mount log retains: the whole backlog may arrive at once, and must stay in the log until other nodes
+/// fetch it.
 const KEPT_US_MAX: u64 = 30_000_000;
 const KEPT_BYTES_MAX: u64 = 12 * 1024 * 1024;
-/// What a piece costs beside its bytes, so that those of none are bounded too.
+/// Bookkeeping cost per item, so that the number of empty items is bounded too.
 const OVERHEAD_BYTES: u64 = size_of::<(Sum, Piece)>() as u64;
 
-/// How much the stream had up to a place.
+/// The stream's total duration and size up to some item.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sum {
     us: u64,
     bytes: u64,
 }
 
-/// The newest pieces of one stream.
+/// The most recent items of a sender's stream, kept for resending.
 #[derive(Debug, Default)]
 pub struct Backlog {
-    /// Each with what was before it.
+    /// Each item, with the totals of all items before it.
     pieces: VecDeque<(Sum, Piece)>,
-    /// The oldest one's number.
+    /// The number of the oldest item.
     first: u64,
     all: Sum,
-    /// Title and headers in force before the oldest.
+    /// The title and headers in effect before the oldest item.
     title: Option<Piece>,
     header: Option<Piece>,
-    /// Nothing below this number waits for a node.
+    /// All items below this number have been acknowledged or dropped.
     taken: u64,
     lost_us: u64,
 }
 
 impl Backlog {
-    /// For a stream whose first piece has this number.
+    /// Creates an empty backlog whose first item gets the number `first`.
     #[must_use]
     pub fn new(first: u64) -> Self {
         Self { first, taken: first, ..Self::default() }
     }
 
-    /// The number that the next piece gets.
+    /// The number that the next item will get.
     #[must_use]
     pub fn end(&self) -> u64 {
         self.first + self.pieces.len() as u64
     }
 
-    /// Takes the next piece; the oldest ones make room, whether a node has them or not.
+    /// Appends an item. When the backlog is over its limit, drops the oldest items even if they are unacknowledged.
     pub fn push(&mut self, piece: Piece) {
         let before = self.all;
         self.all.us += u64::from(piece.duration_us());
         self.all.bytes += piece.data().len() as u64 + OVERHEAD_BYTES;
-        // A piece of what was read at once would keep all of that.
+        // Copy the data: a slice would keep the whole read buffer in memory.
         let piece = match piece {
             Piece::Cut(cut) => Piece::Cut(Cut { data: Bytes::copy_from_slice(&cut.data), ..cut }),
             other => other,
@@ -80,7 +82,7 @@ impl Backlog {
         self.all.us - before.us > us || self.all.bytes - before.bytes > bytes
     }
 
-    /// Never sends again what is below this number. What no node has taken of it is lost.
+    /// Drops all items below `number`. Unacknowledged ones are counted as lost.
     pub fn forget_below(&mut self, number: u64) {
         let number = number.min(self.end());
         if number > self.taken {
@@ -97,15 +99,16 @@ impl Backlog {
         }
     }
 
-    /// A node has all below this number.
+    /// Records that a node has received all items below `number`.
     pub fn acknowledge(&mut self, number: u64) {
         self.taken = self.taken.max(number.min(self.end()));
     }
 
-    /// Begins a connection to a node whose log lacks all from `lacks` on; `None` where it knows nothing of this sender. Gives what is in
-    /// force there, to be sent first, and the number to go on with.
+    /// Prepares to resume on a new connection. `first_missing` is the first item that the node's log lacks, or `None`
+    /// if the node does not know this sender. Returns the title and headers to send first, and the number to continue
+    /// from.
     pub fn resume(&mut self, lacks: Option<u64>) -> (Vec<Numbered>, u64) {
-        // What a node took may have died with it.
+        // Acknowledged items may have been lost with the node that acknowledged them.
         let wanted = lacks.unwrap_or(self.taken).min(self.end());
         self.taken = wanted.max(self.first);
         if wanted < self.first {
@@ -120,40 +123,43 @@ impl Backlog {
         (again.map(|piece| Numbered { next, piece: piece.clone() }).collect(), next)
     }
 
-    /// The piece of this number, if it is there.
+    /// Returns the item with this number, if it is still buffered.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<Numbered> {
         let (_, piece) = self.pieces.get(usize::try_from(number.checked_sub(self.first)?).ok()?)?;
         Some(Numbered { next: number + 1, piece: piece.clone() })
     }
 
-    /// Whether a node has taken all.
+    /// Whether all items have been acknowledged.
     #[must_use]
     pub fn is_taken(&self) -> bool {
         self.taken == self.end()
     }
 
-    /// Whether who can wait should: the rest is room for what one node has taken, and the others have not.
+    /// Whether an input that can pause should do so. Half of the backlog is reserved for items that are acknowledged
+    /// but not yet replicated.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.exceeds(self.taken, (KEPT_US_MAX / 2, KEPT_BYTES_MAX / 2))
     }
 
-    /// How long that plays which nodes have taken, in microseconds.
+    /// Duration of the acknowledged audio, in microseconds.
     #[must_use]
     pub fn sent_us(&self) -> u64 {
         self.before(self.taken).us.saturating_sub(self.lost_us)
     }
 
-    /// How long that plays which waits for a node, in microseconds.
+    /// Duration of the audio that awaits acknowledgement, in microseconds.
     #[must_use]
     pub fn behind_us(&self) -> u64 {
         self.all.us - self.before(self.taken).us
     }
 
-    /// How long that plays which was forgotten before a node took it, in microseconds.
+    /// Duration of the audio that was dropped unacknowledged, in microseconds.
     #[must_use]
     pub fn lost_us(&self) -> u64 {
         self.lost_us
     }
 }
+
+//~ KEPT_US_MAX>BACKLOG_US_MAX KEPT_BYTES_MAX>BACKLOG_BYTES_MAX Sum>Totals pieces>items piece>item all>totals taken>acknowledged lacks>first_missing again>preamble is_taken>is_acknowledged forget_below>discard_below

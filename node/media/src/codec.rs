@@ -1,8 +1,8 @@
-//! Which codec a source's MIME type announces.
+//! Maps a source's MIME type to a container format.
 
 use serde::{Deserialize, Serialize};
 
-/// How a stream is cut into frames.
+/// A container format, which determines how a stream is split into frames.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Container {
     /// MPEG audio layer I to III.
@@ -15,7 +15,7 @@ pub enum Container {
     WebM,
     /// FLAC without Ogg.
     Flac,
-    /// Anything else: passes as bytes, cut anywhere.
+    /// Any other format. Its bytes are passed through and may be split anywhere.
     #[default]
     Bytes,
 }
@@ -37,14 +37,14 @@ impl Container {
         }
     }
 
-    /// Whether titles may be put between its bytes (ICY). Ogg and WebM carry their own, and players would decode the blocks.
+    /// Whether ICY metadata may be inserted. Ogg and WebM carry their own titles, and players would decode ICY blocks
+    /// as media.
     #[must_use]
     pub fn takes_icy(self) -> bool {
         !matches!(self, Self::Ogg | Self::WebM)
     }
 
-    /// Whether a stream of the one `Content-Type` can go on as one of the other: encoders call the same container by
-    /// different names.
+    /// Whether two `Content-Type` values name the same container. Encoders use different names for one container.
     #[must_use]
     pub fn same_stream(one: &str, other: &str) -> bool {
         one == other || (Self::of_mime(one) != Self::Bytes && Self::of_mime(one) == Self::of_mime(other))
@@ -68,3 +68,5 @@ mod tests {
         }
     }
 }
+
+//~ takes_icy>supports_icy a_stream_goes_on_under_another_name_of_its_container>aliases_of_a_container_are_the_same_stream

@@ -1,35 +1,36 @@
-//! Dead air: for how long decoded sound has been silent.
+//! Detects dead air by measuring how long decoded audio has been silent.
 //!
-//! It is counted in samples, not by a clock: a decoder that is late makes no silence.
+//! Time is counted in samples instead of wall time, so that a late decoder is not mistaken for silence.
 
 use std::time::Duration;
 
-/// Samples of each channel that are judged together: a tenth of a second.
+/// Samples per channel in one analysis window of 100 ms.
 const WINDOW_SAMPLES: u32 = DeadAir::RATE_HZ / 10;
 const WINDOW: Duration = Duration::from_millis(100);
-/// From the lowest sample to the highest: −50 dBFS, above the hiss of an open line and below the quietest music. By the swing, since
-/// a sound card that froze holds a level, which need not be 0.
+/// Peak-to-peak threshold of −50 dBFS: above the hiss of an open line and below the quietest music. Peak-to-peak is
+/// used because a frozen sound card may hold a non-zero level.
 const SWING_MIN: u16 = 207;
 
-/// Listens to PCM: 16 bits, little-endian, two channels (in one, opposite phases would cancel), at [`DeadAir::RATE_HZ`].
+/// Measures silence in 16-bit little-endian stereo PCM at [`DeadAir::RATE_HZ`]. The input is stereo because opposite
+/// phases would cancel in a mono downmix.
 #[derive(Clone, Debug, Default)]
 pub struct DeadAir {
-    /// Less than a window.
+    /// Leftover bytes of an incomplete window.
     held: Vec<u8>,
     silent: Duration,
 }
 
 impl DeadAir {
-    /// Samples a second.
+    /// The sample rate that the input must have.
     pub const RATE_HZ: u32 = 8_000;
 
-    /// For sound that has been silent for so long already.
+    /// Creates a detector for audio that has already been silent for the given time.
     #[must_use]
     pub fn after(silent: Duration) -> Self {
         Self { held: Vec::new(), silent }
     }
 
-    /// Takes the next bytes, cut anywhere; gives for how long it has been silent at their end.
+    /// Processes a chunk of any length, and returns the duration of the silence at its end.
     pub fn push(&mut self, pcm: &[u8]) -> Duration {
         self.held.extend_from_slice(pcm);
         let mut windows = self.held.chunks_exact(WINDOW_SAMPLES as usize * 4);
@@ -68,3 +69,5 @@ mod tests {
         }
     }
 }
+
+//~ SWING_MIN>PEAK_TO_PEAK_MIN swing>peak_to_peak held>buffer sounds>is_audible air>detector

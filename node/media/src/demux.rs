@@ -1,4 +1,4 @@
-//! Takes the packets out of a log's frames, whatever their container.
+//! Extracts codec packets from a mount log's frames, for any container.
 
 use std::sync::Arc;
 
@@ -15,37 +15,37 @@ use crate::{
 };
 
 const STREAMINFO_BYTES: usize = 34;
-/// Where `STREAMINFO` starts after `fLaC`, and in the first packet of FLAC in Ogg.
+/// Offset of `STREAMINFO` in a native FLAC header, and in the first packet of Ogg FLAC.
 const AT_STREAMINFO: (usize, usize) = (8, 17);
 /// Vorbis' comment header with no vendor and no comment.
 const NO_COMMENTS: &[u8] = b"\x03vorbis\0\0\0\0\0\0\0\0\x01";
 
-/// Takes frames in order. Video, and codecs that are not known here, have no packets.
+/// Turns consecutive frames into packets. Video and unknown codecs yield no packets.
 #[derive(Debug, Default)]
 pub(crate) struct Demuxer {
-    /// What the last header said.
+    /// The stream described by the most recent header.
     stream: Option<Stream>,
-    /// That of the last frame of MP3 or AAC.
+    /// The track of the most recent MP3 or AAC frame.
     packed: Option<Arc<Track>>,
 }
 
 #[derive(Debug)]
 struct Stream {
     track: Arc<Track>,
-    /// Tells how long packets are.
+    /// Used to compute packet durations.
     codec: Codec,
     /// Ogg's serial, or WebM's track number.
     id: u64,
 }
 
 impl Demuxer {
-    /// For the frames from this place of a log on.
+    /// Creates a demuxer for the frames from `position` onward.
     pub(crate) fn at(log: &MountLog, position: Position) -> Self {
         let header = log.header_for(position).zip(log.container(position.epoch));
         Self { stream: header.and_then(|(header, container)| Stream::of(container, &header.data)), packed: None }
     }
 
-    /// The packets of the next frame and their track; `None` where it has no sound.
+    /// Returns the frame's track and packets, or `None` if the frame has no audio.
     pub(crate) fn push(&mut self, container: Container, frame: &Frame) -> Option<(Arc<Track>, Vec<Packet>)> {
         match frame.kind {
             FrameKind::Title => return None,
@@ -64,7 +64,8 @@ impl Demuxer {
         };
         let Stream { track, codec, .. } = self.stream.as_ref()?;
         let timed = |data: Bytes| {
-            // Half of its own block, in Vorbis: that adds up to the same, and needs no packet before it.
+            // Count a Vorbis packet as half its own block size. The total is the same, and the previous packet is not
+            // needed.
             let samples = u32::try_from(codec.units_of(&[&data], codec.block(&data))).ok()?;
             (samples > 0 && !data.is_empty()).then_some(Packet { data, samples })
         };
@@ -78,7 +79,7 @@ impl Demuxer {
             return None;
         };
         let (codec, config) = match data[..] {
-            // Object type, index of the rate, channels (ISO 14496-3 §1.6.2.1).
+            // Build the `AudioSpecificConfig`: object type, sample rate index and channels (ISO 14496-3 §1.6.2.1).
             [_, _, third, fourth, ..] if is_aac => {
                 let [object, rate, channels] =
                     [(third >> 6) + 1, third >> 2 & 15, (third & 1) << 2 | fourth >> 6].map(u16::from);
@@ -94,7 +95,7 @@ impl Demuxer {
 }
 
 impl Track {
-    /// What a log is heard in now; `None` where it is empty, video, or of a codec that is not known here.
+    /// Returns the log's current track, or `None` if the log is empty, has video or has an unknown codec.
     #[must_use]
     pub fn of(log: &MountLog) -> Option<Arc<Self>> {
         let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
@@ -147,7 +148,7 @@ impl Stream {
 
     fn flac(info: &[u8], id: u64) -> Option<Self> {
         let mut info = *info.first_chunk::<STREAMINFO_BYTES>()?;
-        // Sizes of frames, length and MD5 are those of one file.
+        // Clear the frame sizes, length and MD5, which are specific to one file.
         info[4..10].fill(0);
         info[13] &= 0xf0;
         info[14..].fill(0);
@@ -157,7 +158,7 @@ impl Stream {
 
     fn vorbis(first: &[u8], setup: &[u8], id: u64) -> Option<Self> {
         let mut first = *first.first_chunk::<30>()?;
-        // Bit rates are hints.
+        // Clear the bit rates, which are only hints.
         first[16..28].fill(0);
         let lacing = [2, first.len() as u8, NO_COMMENTS.len() as u8];
         Self::new(id, Codec::of_vorbis(&first, setup), [&lacing[..], &first, NO_COMMENTS, setup].concat())

@@ -1,5 +1,6 @@
-//! Finds out what a source really sends. What it says of it is often its program's default, or follows from the mount's name:
-//! ffmpeg says `audio/mpeg` of everything, and frames of another codec would be none.
+//! Detects the format that a source really sends. The announced type is often just the encoder's default, or is derived
+//! from the mount name. ffmpeg announces `audio/mpeg` for everything, and the MP3 parser would find no frames in
+//! another codec.
 
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -15,28 +16,29 @@ mod signature;
 #[cfg(test)]
 mod tests;
 
-/// So many frames in a row are no chance, where another codec was announced.
+/// Consecutive frames needed to override the announced type. Fewer could be a chance match.
 const FRAMES_SURE: usize = 3;
-/// Where a codec is announced that is not known here, and what comes begins as a known one, so much is held back until that is
-/// sure: half a second of a stream of 128 kbit/s.
+/// How much is buffered before deciding, when an unknown type is announced but the stream starts like a known one. Half
+/// a second at 128 kbit/s.
 const HELD_BYTES_MAX: usize = 8 * 1024;
-/// So much without a frame of any codec is no sound.
+/// A stream is rejected after this many bytes without a frame of any codec.
 const STRANGE_BYTES_MAX: u64 = 64 * 1024;
 
-/// Why nobody could play what a source sends.
+/// Why a source's stream cannot be played.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Unplayable {
     /// A format that can only be played from its beginning.
-    #[error("it sends {0}, which no listener can join in the middle; send MP3, AAC (ADTS), Ogg, WebM or FLAC")]
+    #[error("the source sends {0}, which listeners cannot join mid-stream; send MP3, AAC (ADTS), Ogg, WebM or FLAC")]
     FileFormat(String),
-    /// Bytes in which no frame is found.
+    /// No frames of any supported codec were found.
     #[error(
-        "no sound is found in what it sends; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, in one format"
+        "no audio found in the stream; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, and do not mix formats"
     )]
     NoFrames,
 }
 
-/// Whether a type is one that somebody chose for a codec that is not known here: such a stream passes as it is, since players know more.
+/// Whether the type is specific but has no parser here. Such streams are passed through, because players support more
+/// formats.
 fn is_believed(content_type: &str) -> bool {
     const ANYTHING: [&str; 4] = ["text/", "image/", "application/octet-stream", "application/x-www-form-urlencoded"];
     Container::of_mime(content_type) == Container::Bytes
@@ -44,7 +46,7 @@ fn is_believed(content_type: &str) -> bool {
         && !ANYTHING.iter().any(|generic| content_type.starts_with(generic))
 }
 
-/// What each container is called where a source called it something else.
+/// The MIME type to use for each container when the source announced a wrong one.
 const TYPES: [(Container, &str); 5] = [
     (Container::Mp3, "audio/mpeg"),
     (Container::Adts, "audio/aac"),
@@ -53,14 +55,14 @@ const TYPES: [(Container, &str); 5] = [
     (Container::Flac, "audio/flac"),
 ];
 
-/// What a source sends.
+/// The result of format detection.
 #[derive(Debug)]
 pub struct Detected {
-    /// Its MIME type: the announced one where that is right.
+    /// The stream's MIME type. The announced type is kept if it was correct.
     pub content_type: String,
-    /// A parser in the middle of it.
+    /// The parser to use for the rest of the stream.
     pub parser: Parser,
-    /// The frames so far.
+    /// The frames parsed during detection.
     pub cuts: Vec<Cut>,
 }
 
@@ -69,7 +71,7 @@ struct Candidate {
     content_type: String,
     parser: Parser,
     cuts: Vec<Cut>,
-    /// Bytes of these.
+    /// Total size of `cuts`.
     bytes: usize,
 }
 
@@ -83,28 +85,28 @@ impl Candidate {
         self.cuts.extend(cuts);
     }
 
-    /// Whether it is this, though something else was announced.
+    /// Whether this candidate has parsed enough to override the announced type.
     fn is_sure(&self) -> bool {
         self.cuts.len() >= FRAMES_SURE || self.cuts.first().is_some_and(|cut| cut.kind == FrameKind::Header)
     }
 }
 
-/// Looks at the beginning of a stream.
+/// Detects a stream's format by running all parsers on its first bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Detector {
     announced: Candidate,
     others: Vec<Candidate>,
-    /// The first bytes after the tags, until their signature is known.
+    /// The first bytes after any ID3 tags, buffered until their signature is known.
     start: Option<BytesMut>,
-    /// Bytes of a tag that are still to come: a cover may look like anything.
+    /// Remaining bytes of an ID3 tag. Tags are skipped because cover art could match any format.
     tag_left: usize,
-    /// So many bytes of frames show that it is what was announced.
+    /// Bytes of parsed frames needed to confirm the announced type.
     enough_bytes: usize,
     refused: Option<Unplayable>,
 }
 
 impl Detector {
-    /// For a source that says it sends this.
+    /// Creates a detector for a source that announced `content_type`.
     #[must_use]
     pub fn new(content_type: &str) -> Self {
         let container = Container::of_mime(content_type);
@@ -121,27 +123,27 @@ impl Detector {
         }
     }
 
-    /// Takes the next bytes; what they are, once that is known. Nothing must follow then.
+    /// Processes the next bytes, and returns the result once the format is known. Do not call it again after that.
     pub fn push(&mut self, bytes: &Bytes) -> Option<Detected> {
         let bytes = self.after_start(bytes).filter(|_| self.refused.is_none())?;
         self.each(|parser| parser.push(&bytes));
         self.decide()
     }
 
-    /// The source has ended: what it was, as far as that is to be known.
+    /// Returns the best guess after the source has ended.
     pub fn finish(&mut self) -> Detected {
         let held = self.start.take().unwrap_or_default().freeze();
         self.each(|parser| [parser.push(&held), parser.finish()].concat());
         self.decide().unwrap_or_else(|| Self::give(&mut self.announced))
     }
 
-    /// Why nothing will come of it, once that is sure.
+    /// Returns the reason once the stream is known to be unplayable.
     #[must_use]
     pub fn unplayable(&self) -> Option<Unplayable> {
         self.refused.clone().or((self.skipped_bytes() > STRANGE_BYTES_MAX).then_some(Unplayable::NoFrames))
     }
 
-    /// Bytes that no codec has a use for; tags in front do not count.
+    /// The number of bytes that even the best parser skipped, excluding leading tags.
     #[must_use]
     pub fn skipped_bytes(&self) -> u64 {
         self.others
@@ -157,7 +159,7 @@ impl Detector {
         }
     }
 
-    /// Passes over tags and looks at the signature; gives what is for the parsers.
+    /// Skips leading tags and checks the signature. Returns the bytes to pass to the parsers.
     fn after_start(&mut self, bytes: &Bytes) -> Option<Bytes> {
         let Some(start) = &mut self.start else { return Some(bytes.clone()) };
         start.extend_from_slice(bytes);
@@ -185,7 +187,7 @@ impl Detector {
         self.start.take().map(BytesMut::freeze)
     }
 
-    /// It is of this type, or else of the announced one, and of no other.
+    /// Narrows the candidates to this type, or to the announced type if `None`.
     fn only(&mut self, content_type: Option<&str>) {
         self.others.clear();
         if let Some(content_type) = content_type {
@@ -194,10 +196,10 @@ impl Detector {
     }
 
     fn decide(&mut self) -> Option<Detected> {
-        // Bytes of no known codec are all taken for frames.
+        // The pass-through parser counts all bytes as frames, so its byte count is no evidence.
         let is_believed = is_believed(&self.announced.content_type);
         let least = if is_believed { 0 } else { self.announced.bytes };
-        // Containers of video that are not known here may have MP3 or AAC within them, whole.
+        // An unknown video container may embed complete MP3 or AAC frames.
         let is_video = is_believed && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
         let is_within = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
         let sure = self.others.iter_mut().filter(|other| other.is_sure() && other.bytes > least && !is_within(other));
@@ -213,3 +215,5 @@ impl Detector {
         Detected { content_type, parser, cuts: std::mem::take(&mut candidate.cuts) }
     }
 }
+
+//~ FRAMES_SURE>CONFIRMING_FRAMES HELD_BYTES_MAX>PROBE_BYTES_MAX STRANGE_BYTES_MAX>UNRECOGNIZED_BYTES_MAX Unplayable>UnplayableError is_believed>is_passthrough ANYTHING>GENERIC_TYPES Detected>Detection is_sure>is_confirmed says_nothing>is_generic each>run_parsers after_start>check_start passed>skipped is_own>is_unrecognized only>narrow_to is_within>is_embedded sure>confirmed give>take_result least>bytes_to_beat

@@ -1,28 +1,28 @@
-//! ffmpeg's options for sound in a stream's own format.
+//! Builds ffmpeg options that encode audio in the same format as a given stream.
 //!
-//! Vorbis' codebooks follow from an encoder's quality, which no header tells: so there are several candidates, to be tried on a moment
-//! of sound until one can follow the stream ([`Format::can_go_on_with`]).
+//! Vorbis codebooks depend on the encoder's quality setting, which no header records. So there can be several
+//! candidates. The caller tries each on a short sample until the result is compatible ([`Format::is_compatible_with`]).
 
 use crate::Format;
 
-/// Where the bit rate of a stream is not known yet.
+/// Used while the stream's bit rate is unknown.
 const USUAL_KBIT_PER_S: u64 = 128;
-/// What is measured while a source is silent, or has just begun, says little.
+/// Bounds for the measured bit rate, which is unreliable while a source is silent or has just started.
 const KBIT_PER_S: (u64, u64) = (32, 320);
 /// Below this, encoders of surround sound refuse to start or sound bad.
 const CHANNEL_KBIT_PER_S_MIN: u64 = 16;
 
-/// One way to encode.
+/// One candidate set of ffmpeg encoder options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encoding {
-    /// The MIME type of what comes of it.
+    /// The MIME type of the output.
     pub content_type: &'static str,
-    /// Output options, divided by blanks; of our own words and of numbers only.
+    /// Space-separated output options. They contain only fixed words and numbers, never text from a stream.
     pub options: String,
 }
 
 impl Encoding {
-    /// What may make sound that can follow a stream, the likeliest first; none for a codec that is not known here.
+    /// Returns encodings that may be compatible with `format`, most likely first. Empty for an unknown codec.
     #[must_use]
     pub fn candidates(format: &Format, bitrate_bits_per_s: u64) -> Vec<Self> {
         let kbit_per_s = match bitrate_bits_per_s {
@@ -32,7 +32,7 @@ impl Encoding {
         Self::all(&format.describe(), format.header().unwrap_or_default(), kbit_per_s).unwrap_or_default()
     }
 
-    /// For a mount that no source has sent to yet: what its name's ending usually stands for.
+    /// Returns default encodings for a mount that has never had a source, based on its file extension.
     #[must_use]
     pub fn usual(mount: &str) -> Vec<Self> {
         let described = match mount.rsplit('.').next().unwrap_or_default() {
@@ -97,24 +97,25 @@ fn layout(codec: &str, channels: u8) -> Option<&'static str> {
     ["mono", "stereo", "3.0", four, "5.0", "5.1", "6.1", "7.1"].get(usize::from(channels).checked_sub(1)?).copied()
 }
 
-/// With the usual channel mapping, then with the two others that `OpusHead` can state (RFC 7845 §5.1.1).
+/// Opus encoders: the default channel mapping first, then the two other families of `OpusHead` (RFC 7845 §5.1.1).
 fn opus(kbit_per_s: u64) -> Vec<String> {
     [-1, 1, 255].map(|family| format!("libopus -b:a {}k -mapping_family {family}", kbit_per_s.clamp(64, 256))).into()
 }
 
-/// With the stream's number of frames in a packet, up to ffmpeg's limit.
+/// A Speex encoder with the stream's number of frames per packet, up to ffmpeg's limit.
 fn speex(header: &[u8]) -> String {
     let frames = field(header, b"Speex   ", 64).map_or(1, u32::from_le_bytes);
     format!("libspeex -frames_per_packet {}", frames.clamp(1, 8))
 }
 
-/// So many bytes that stand `at` bytes after the start of a mark.
+/// Returns the `N` bytes at offset `at` from the start of `magic`.
 fn field<const N: usize>(header: &[u8], mark: &[u8], at: usize) -> Option<[u8; N]> {
     let start = header.windows(mark.len()).position(|bytes| bytes == mark)?;
     header.get(start + at..)?.first_chunk().copied()
 }
 
-/// By the nominal bit rate (Vorbis I §4.2.2), free and managed; then by each quality, from the usual one on.
+/// Vorbis encoders: the nominal bit rate (Vorbis I §4.2.2), unmanaged and managed, then each quality starting at the
+/// default.
 fn vorbis(header: &[u8]) -> Vec<String> {
     let nominal = field(header, b"\x01vorbis", 20).map(i32::from_le_bytes).filter(|bits| *bits > 0);
     let rates = nominal
@@ -124,7 +125,7 @@ fn vorbis(header: &[u8]) -> Vec<String> {
     rates.chain(qualities).map(|how| format!("libvorbis {how}")).collect()
 }
 
-/// With the stream's block size (RFC 9639 §8.2), in 16 bits and in 24.
+/// FLAC encoders with the stream's block size (RFC 9639 §8.2), for 16 and 24 bits.
 fn flac(header: &[u8]) -> Vec<String> {
     let block = flac_block(header);
     ["s16", "s32"].map(|samples| format!("flac -frame_size {block} -sample_fmt {samples}")).into()
@@ -150,3 +151,5 @@ mod tests {
         }
     }
 }
+
+//~ USUAL_KBIT_PER_S>DEFAULT_KBIT_PER_S usual>default_for mark>magic described>description

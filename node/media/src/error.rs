@@ -1,41 +1,43 @@
-//! Why the mount log refuses.
+//! Errors of the mount log.
 
 use crate::Position;
 
-/// Why the mount log refuses.
+/// Why the mount log rejected an append or a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
-    /// Frames of an epoch that is over.
-    #[error("epoch {epoch} is over: epoch {newest} has begun")]
+    /// A newer epoch has superseded the frame's epoch.
+    #[error("epoch {epoch} is stale: epoch {newest} has begun")]
     StaleEpoch {
         /// The epoch that was refused.
         epoch: u64,
-        /// The newest one.
+        /// The newer epoch that superseded it.
         newest: u64,
     },
     /// The frame is in the log already.
-    #[error("frame {0:?} is there already")]
+    #[error("frame {0:?} is already in the log")]
     Duplicate(Position),
     /// Frames are missing before this one.
     #[error("frames are missing between {newest:?} and {frame:?}")]
     Gap {
-        /// The frame that came.
+        /// The position of the rejected frame.
         frame: Position,
         /// The newest frame in the log.
         newest: Option<Position>,
     },
-    /// The frame's epoch was not begun.
-    #[error("epoch {epoch} was not begun")]
+    /// `begin_epoch` was not called for the frame's epoch.
+    #[error("epoch {epoch} has not begun")]
     NotBegun {
-        /// The epoch.
+        /// The epoch of the rejected frame.
         epoch: u64,
     },
-    /// What was asked for has left the log.
-    #[error("what follows {after:?} has left the log, which starts at {oldest:?}")]
+    /// The requested frames have been evicted from the log.
+    #[error("the frames after {after:?} are no longer in the log, which starts at {oldest:?}")]
     Fallen {
-        /// What was asked for.
+        /// The position after which frames were requested.
         after: Position,
-        /// The oldest frame that is there.
+        /// The oldest frame still in the log.
         oldest: Option<Position>,
     },
 }
+
+//~ Fallen>Evicted

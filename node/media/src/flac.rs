@@ -1,6 +1,6 @@
-//! Cuts FLAC without Ogg (RFC 9639) into its header and frames.
+//! Splits native FLAC (RFC 9639) into its header and frames.
 //!
-//! A frame does not say how long it is: it ends where its checksum is right and the next one begins.
+//! A FLAC frame has no length field. It ends where its checksum matches and the next frame header begins.
 
 mod frame;
 mod splice;
@@ -17,28 +17,28 @@ pub(crate) use frame::{CRC_8, CRC_16, subframes};
 use frame::{FrameHeader, HEADER_BYTES_MAX};
 pub(crate) use splice::FlacSplice;
 
-/// What a stream begins with.
+/// The first bytes of every FLAC stream.
 pub(crate) const MAGIC: &[u8] = b"fLaC";
-/// That, and the block `STREAMINFO`.
+/// Size of the magic number plus the `STREAMINFO` block.
 const START_BYTES: usize = 42;
 const BLOCK_HEADER_BYTES: usize = 4;
 const LAST_BLOCK: u8 = 0x80;
 const COMMENTS: u8 = 4;
-/// What is read of comments; the rest is passed over as it comes, like pictures.
+/// How much of a comment block is read. The rest is skipped without buffering, as pictures are.
 const COMMENTS_BYTES_MAX: usize = 64 * 1024;
-/// A sample that is not compressed at all takes less.
+/// Upper bound on the size of one sample, even if uncompressed.
 const SAMPLE_BYTES_MAX: usize = 5;
 
-/// Cuts a FLAC stream into frames.
+/// Splits a FLAC stream into frames.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct FlacParser {
     buffer: BytesMut,
     /// Sample rate and channels, once the stream has begun.
     format: Option<(u32, u8)>,
-    /// Whether another block of metadata follows, and what is left of the present one.
+    /// Whether another metadata block follows, and the remaining bytes of the current block.
     in_metadata: bool,
     block_left: usize,
-    /// How far the end of the frame at the buffer's start was looked for, and its checksum up to there.
+    /// How far the current frame has been searched for its end, and its checksum up to that offset.
     searched: (usize, u16),
     title: Option<Title>,
     skipped: u64,
@@ -72,7 +72,7 @@ impl FlacParser {
         cuts
     }
 
-    /// Takes something off the buffer; `None` where more has to come first.
+    /// Consumes one item from the buffer. Returns `None` if more input is needed.
     fn step(&mut self, at_end: bool, cuts: &mut Vec<Cut>) -> Option<()> {
         if self.block_left > 0 {
             let passed = self.block_left.min(self.buffer.len());
@@ -99,7 +99,7 @@ impl FlacParser {
         self.searched = (0, 0);
     }
 
-    /// The header that listeners get: `STREAMINFO` alone, without what is true of one file only (sizes of frames, length, MD5).
+    /// Builds the header for listeners: only `STREAMINFO`, with the file-specific frame sizes, length and MD5 cleared.
     fn start(&mut self, mut start: [u8; START_BYTES]) -> Option<Cut> {
         let rate = u32::from_be_bytes([0, start[18], start[19], start[20]]) >> 4;
         if !matches!(start[4..8], [0 | LAST_BLOCK, 0, 0, 34]) || rate == 0 {
@@ -149,14 +149,17 @@ impl FlacParser {
                 self.searched = (0, 0);
                 return Some(());
             }
-            // It was cut short, or a tag follows it: what surely begins here must not go with it.
+            // The frame is truncated or followed by a tag. Skip it, but keep the frame or stream that clearly starts
+            // here.
             let is_next = FrameHeader::parse(after).is_some_and(|next| next.number == header.number + header.step());
             if is_next || matches!(after.strip_prefix(MAGIC), Some([0 | LAST_BLOCK, 0, 0, 34, ..])) {
                 self.skip(end);
                 return Some(());
             }
         }
-        // It is damaged. All that was searched goes, so that no byte is searched twice.
+        // The frame is corrupt. Skip all searched bytes, so that no byte is searched twice.
         (known == longest).then(|| self.skip(known))
     }
 }
+
+//~ passed>skipped_now

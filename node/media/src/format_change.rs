@@ -1,4 +1,4 @@
-//! Where a stream becomes another one for who decodes it already.
+//! Detects and classifies format changes that affect a running decoder.
 
 use bytes::Bytes;
 use crc::{CRC_32_ISCSI, Crc};
@@ -13,21 +13,21 @@ use crate::{
     webm::setup::Setup,
 };
 
-/// What a decoder that runs has to take in where a chain begins.
+/// The kind of format change that a running decoder must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Other settings of the same codec, such as Vorbis' codebooks.
+    /// Different settings for the same codec, such as Vorbis codebooks.
     Setup,
-    /// Another sample rate or number of channels, in Ogg.
+    /// A different sample rate or channel count in Ogg.
     Format,
-    /// Another sample rate in MP3 or AAC, or number of channels in AAC: the frames themselves say so.
+    /// A different sample rate in MP3 or AAC, or channel count in AAC. The frame headers signal the change.
     Frames,
-    /// Another codec in Ogg, or anything in WebM and FLAC, of which a stream has one header.
+    /// A different codec in Ogg, or any change in WebM or FLAC, which allow only one header per stream.
     Stream,
 }
 
 impl Change {
-    /// Between the headers of two chains in such a container; `None` where who decodes the one can go on with the other.
+    /// Compares the headers of two chains. Returns `None` if a decoder can continue from one to the other.
     pub(crate) fn between(container: Container, before: &Bytes, after: &Bytes) -> Option<Self> {
         match container {
             Container::Ogg => {
@@ -51,13 +51,13 @@ impl Change {
         }
     }
 
-    /// Between two frames of MP3 or AAC. HE-AAC says half of its rate.
+    /// Compares two MP3 or AAC frames. HE-AAC headers state half the output sample rate.
     pub(crate) fn between_frames(container: Container, before: &[u8], after: &[u8]) -> Option<Self> {
         (frame_format(container, before)? != frame_format(container, after)?).then_some(Self::Frames)
     }
 }
 
-/// A frame's sample rate, and in AAC its channels.
+/// Returns a frame's sample rate and, for AAC, its channel count.
 fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
     let is_aac = container == Container::Adts;
     let Found::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
@@ -66,20 +66,20 @@ fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
     Some((header.rate_hz, if is_aac { header.channels } else { 0 }))
 }
 
-/// What a decoder was set up with, in a few bytes: for listeners that leave out a part of a stream, and its changes with it.
+/// A fingerprint of a decoder's setup. It reveals format changes within a part of the stream that a listener skips.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chain {
-    /// Where its headers are, if it has any.
+    /// The position of the chain's headers, if the codec has any.
     pub header: Option<Position>,
-    /// Equal where a decoder can go on.
+    /// A hash of the codec setup. A decoder can continue as long as it stays the same.
     pub setup: u32,
-    /// In Ogg: equal where codec, rate and channels are.
+    /// For Ogg, a hash of the codec, sample rate and channel count.
     #[serde(default)]
     pub format: Option<u32>,
 }
 
 impl Chain {
-    /// The one in force at a place of a log, which is often this one still.
+    /// Returns the fingerprint at `position`. Reuses the hashes of `self` if the header is the same.
     #[must_use]
     pub fn at(self, log: &MountLog, position: Position) -> Self {
         static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
@@ -113,10 +113,10 @@ impl Chain {
     }
 }
 
-/// One of the streams in an Ogg header.
+/// The format of one logical stream in an Ogg header.
 #[derive(PartialEq)]
 struct Sound {
-    /// `vorbis 44100 Hz stereo`
+    /// For example `vorbis 44100 Hz stereo`.
     format: String,
     setup: Option<Vec<u8>>,
 }
@@ -156,3 +156,5 @@ mod tests {
         assert_eq!(between(page(2, 0, 7, 0, &[b"something"])), Some(Change::Stream));
     }
 }
+
+//~ Sound>StreamFormat sounds>stream_formats sound>stream_format a_title_is_none>new_title_is_not_a_format_change

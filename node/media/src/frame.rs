@@ -1,14 +1,15 @@
-//! The smallest piece of a stream that can be cut out, and its place.
+//! Frames, the smallest units into which a stream is split, and their positions.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A frame's place in a mount's logical stream: the same on every node (ARCHITECTURE §5.3).
+/// A frame's position in a mount's stream. It identifies the same bytes on every node: invariant 3
+/// (`docs/architecture.md`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
     /// The source lease's fencing number.
     pub epoch: u64,
-    /// 0 for the first frame of an epoch, one more for each frame.
+    /// The frame's sequence number within the epoch, starting at 0.
     pub seq: u64,
 }
 
@@ -23,11 +24,11 @@ impl Position {
     }
 }
 
-/// What a frame is for.
+/// The role of a frame in the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FrameKind {
-    /// Starts a chain: all of the codec's headers (Ogg BOS and header pages, WebM EBML to Tracks). It is sent in
-    /// its place to those who listen, and first to those who join later.
+    /// All codec headers of a new chain (Ogg BOS and header pages, or WebM from EBML to Tracks). Connected listeners
+    /// receive it in sequence. Listeners who join later receive it first.
     Header,
     /// Audio at which a listener can start.
     Join,
@@ -40,23 +41,23 @@ pub enum FrameKind {
 /// One numbered frame. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Frame {
-    /// Its place.
+    /// The frame's epoch and sequence number.
     pub position: Position,
-    /// What it is for.
+    /// Whether the frame holds headers, audio or a title.
     pub kind: FrameKind,
-    /// How long it plays, in microseconds; 0 where that is unknown.
+    /// Play time in microseconds, or 0 if unknown.
     pub duration_us: u32,
-    /// Its bytes, as they go to listeners.
+    /// The bytes that listeners receive.
     pub data: Bytes,
 }
 
-/// What a parser cuts out of a source's bytes: a frame that has no number yet.
+/// A frame as a parser produces it, before the splicer assigns its position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
-    /// What it is for; never `Title`.
+    /// Whether the frame holds headers or audio. Never `Title`.
     pub kind: FrameKind,
-    /// How long it plays, in microseconds.
+    /// Play time in microseconds, or 0 if unknown.
     pub duration_us: u32,
-    /// Its bytes.
+    /// The frame's encoded bytes.
     pub data: Bytes,
 }

@@ -1,7 +1,7 @@
 //! HTTP Live Streaming (RFC 8216) of a mount log.
 //!
-//! The origin's [`Segmenter`] marks where segments begin; the [`SegmentMark`]s travel with the frames. A [`Segment`] is made of
-//! marks and frames alone, so it is the same on every node, to the byte.
+//! The origin's [`Segmenter`] marks where segments begin, and the [`SegmentMark`]s are replicated with the frames. A
+//! [`Segment`] is built only from marks and frames, so it is byte-identical on every node.
 
 mod id3;
 mod mark;
@@ -15,6 +15,7 @@ pub use mark::SegmentMark;
 pub use segment::{Segment, extension};
 pub use segmenter::Segmenter;
 
-/// How long a segment plays, in seconds, give or take a packet. Apple's advice; each costs a listener two connections. Players
-/// hold two or three: enough for a machine's death and an encoder's way to the next one. The nodes of a cluster have to agree on it.
+/// Segment duration in seconds, give or take a packet, as Apple recommends. Each segment costs a listener two
+/// connections. Players buffer two or three segments, which covers a node failure and the encoder's reconnect. All
+/// nodes of a cluster must use the same value.
 pub const SEGMENT_S: u64 = 6;

@@ -1,4 +1,4 @@
-//! ICY metadata: titles put into the audio, a block each so many bytes.
+//! ICY metadata: title blocks interleaved with the audio at a fixed byte interval.
 
 use autoradio_text::Title;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -10,16 +10,16 @@ pub use extract::{IcyExtractor, Part};
 #[cfg(test)]
 mod tests;
 
-/// A block's length is one byte that counts these.
+/// A block's length byte counts units of this size.
 const UNIT_BYTES: usize = 16;
 
-/// A block that changes nothing.
+/// An empty block, which means that the title is unchanged.
 const UNCHANGED: Bytes = Bytes::from_static(&[0]);
 
-/// Puts titles into one listener's audio.
+/// Inserts ICY metadata blocks into one listener's audio.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IcyInserter {
-    // Small numbers, as each of 20,000 listeners has them.
+    // `u32` keeps the struct small, since a node may have 20,000 listeners.
     metaint: u32,
     /// Audio bytes until the next block; 1 to `metaint`.
     left: u32,
@@ -28,15 +28,15 @@ pub struct IcyInserter {
 }
 
 impl IcyInserter {
-    /// A block each `metaint` bytes of audio (16,000 everywhere).
+    /// Creates an inserter that adds a block after every `metaint` bytes of audio (conventionally 16,000).
     #[must_use]
     pub fn new(metaint: usize) -> Self {
         let metaint = u32::try_from(metaint).unwrap_or(u32::MAX).max(1);
         Self { metaint, left: metaint, sent: None }
     }
 
-    /// The audio as slices of `audio` with blocks between them; a block has the title if it has changed, and is one
-    /// zero byte if not.
+    /// Returns slices of `audio` interleaved with metadata blocks. A block holds the title if it has changed, and is a
+    /// single zero byte otherwise.
     pub fn insert(&mut self, audio: &Bytes, title: Option<&Title>) -> Vec<Bytes> {
         let mut pieces = Vec::new();
         let mut at = 0;
@@ -45,7 +45,7 @@ impl IcyInserter {
             let left = self.left as usize;
             if there < left {
                 pieces.push(audio.slice(at..));
-                self.left -= u32::try_from(there).expect("less than a u32");
+                self.left -= u32::try_from(there).expect("the length is less than `left`, which is a u32");
                 break;
             }
             pieces.push(audio.slice(at..at + left));
@@ -82,3 +82,5 @@ fn block(title: &Title, had_url: bool) -> Bytes {
     block.resize(1 + units * UNIT_BYTES, 0);
     block.freeze()
 }
+
+//~ pieces>chunks there>available

@@ -1,6 +1,15 @@
-//! Pure media: frame parsers, the mount log, splicing of epochs, ICY metadata, playlists, HLS.
+//! Audio stream processing for autoradio: frame parsers, the mount log, splicing, ICY metadata, playlists and HLS. The
+//! crate does no IO and reads no clock.
 //!
-//! What derives `Serialize` is handed to the next version in an upgrade: a new field needs `#[serde(default)]`.
+//! Start with [`Parser`], which splits a source's bytes into unnumbered frames ([`Cut`]). A [`Splicer`] numbers them
+//! and joins them to the existing stream. The resulting [`Frame`]s go into a [`MountLog`], from which listeners and
+//! other nodes read.
+//!
+//! An *epoch* is the period in which one origin feeds a mount. A *chain* is a set of codec headers and the audio that
+//! follows them, as in chained Ogg.
+//!
+//! Types that derive `Serialize` are handed to the next version during an upgrade, so a new field needs
+//! `#[serde(default)]`.
 
 mod adts;
 mod backlog;

@@ -25,36 +25,37 @@ use epoch::Epoch;
 use frames::Frames;
 pub use progress::Progress;
 
-/// Epochs that have begun and have no frames yet: one each time that a source comes and goes without sending any. Of
-/// more, the oldest are forgotten; a follower that gets frames of one begins it anew.
+/// Limit on epochs without frames. One is left each time a source connects and sends nothing. Beyond the limit the
+/// oldest are dropped, and a follower begins such an epoch again if its frames arrive.
 const EMPTY_EPOCHS_MAX: usize = 64;
-/// What a frame costs beside its bytes, so that frames of none (titles) are bounded too.
+/// Bookkeeping cost per frame, so that the number of empty frames (titles) is bounded too.
 const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 
-/// Bounds of a log.
+/// Limits on how much a mount log retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLimits {
-    /// Frames beyond so much audio are forgotten, in microseconds.
+    /// Maximum duration of the retained audio, in microseconds.
     pub duration_us_max: u64,
-    /// Frames beyond so many bytes are forgotten; each counts some more for being there.
+    /// Maximum size of the retained frames, including a fixed overhead per frame.
     pub bytes_max: usize,
 }
 
 impl Default for LogLimits {
-    /// 40 s, which is the longest burst and room for those who lag; 16 MiB, which is that of 3 Mbit/s of video.
+    /// 40 s covers the longest burst plus room for lagging listeners. 16 MiB is 40 s of video at 3 Mbit/s.
     fn default() -> Self {
         Self { duration_us_max: 40_000_000, bytes_max: 16 * 1024 * 1024 }
     }
 }
 
-/// How an epoch begins.
+/// The parameters with which an epoch begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStart {
-    /// The epoch.
+    /// The epoch's fencing number.
     pub epoch: u64,
     /// The source's MIME type.
     pub content_type: String,
-    /// The last frame of the epochs before. `None` if the origin had none, and for a merge epoch, which follows any frame.
+    /// The last frame before this epoch. `None` if the origin had no frames, and for a merge epoch, which may follow
+    /// any frame.
     pub continues: Option<Position>,
 }
 
@@ -63,7 +64,7 @@ pub struct EpochStart {
 pub struct JoinPoint {
     /// The first frame to send; its kind is `Join` or `Header`.
     pub first: Position,
-    /// The headers to send before it; `None` where the codec has none, or where `first` is the header itself.
+    /// The headers to send before `first`. `None` if the codec has none, or if `first` is itself the header.
     pub header: Option<Frame>,
 }
 
@@ -72,27 +73,27 @@ pub struct JoinPoint {
 pub struct MountLog {
     limits: LogLimits,
     frames: Frames,
-    /// Epochs of the frames that are there, and the one that has begun.
+    /// The epochs of the retained frames, and epochs that have begun but have no frames yet.
     epochs: VecDeque<Epoch>,
-    /// In order of position.
+    /// Sender progress marks, sorted by position.
     #[serde(default)]
     progress: VecDeque<Progress>,
-    /// The headers in force before the oldest frame.
+    /// The headers in effect before the oldest frame.
     header: Option<Frame>,
-    /// The title in force.
+    /// The current title.
     title: Option<Title>,
     newest: Option<Position>,
     /// Frames of older epochs are refused.
     fence: u64,
-    /// Nobody starts in older epochs.
+    /// New listeners never start in an epoch older than this.
     pub(crate) joins_from: u64,
     bytes: usize,
-    /// Where HLS's segments begin among the frames.
+    /// The starts of HLS segments among the retained frames.
     #[serde(default)]
     marks: VecDeque<SegmentMark>,
 }
 
-/// What a frame takes of [`LogLimits::bytes_max`].
+/// How much a frame counts against [`LogLimits::bytes_max`].
 fn cost_bytes(frame: &Frame) -> usize {
     frame.data.len() + FRAME_OVERHEAD_BYTES
 }
@@ -116,11 +117,11 @@ impl MountLog {
         }
     }
 
-    /// Begins an epoch; beginning the newest one again is nothing. Frames of older epochs are taken until its first
-    /// frame comes: a follower gets the end of the epoch before first.
+    /// Begins an epoch. Repeating the call has no effect. Frames of older epochs are accepted until the new epoch's
+    /// first frame arrives, because a follower receives the end of the previous epoch first.
     ///
     /// # Errors
-    /// [`LogError::StaleEpoch`] where frames of a newer epoch are there.
+    /// [`LogError::StaleEpoch`] if the log has frames of a newer epoch.
     pub fn begin_epoch(&mut self, start: EpochStart) -> Result<(), LogError> {
         if let Some(newest) = self.newest.filter(|newest| newest.epoch > start.epoch) {
             return Err(LogError::StaleEpoch { epoch: start.epoch, newest: newest.epoch });
@@ -133,7 +134,7 @@ impl MountLog {
         Ok(())
     }
 
-    /// Those whose frames would be stale, and the oldest of too many.
+    /// Drops empty epochs that are already stale, and the oldest ones beyond [`EMPTY_EPOCHS_MAX`].
     fn forget_empty_epochs(&mut self) {
         let newest = self.newest.map(|newest| newest.epoch);
         self.epochs.retain(|known| known.has_frames() || Some(known.start.epoch) > newest);
@@ -145,7 +146,8 @@ impl MountLog {
         });
     }
 
-    /// Refuses frames of epochs before this one from now on: the origin has begun it, and said what it continues.
+    /// Rejects frames of older epochs from now on. Called once the origin has begun `epoch` and announced the frame
+    /// that it continues.
     pub fn fence(&mut self, epoch: u64) {
         self.fence = self.fence.max(epoch);
     }
@@ -156,20 +158,20 @@ impl MountLog {
         self.fence
     }
 
-    /// Lets no listener start in an epoch before this one: they ended long ago.
+    /// Prevents new listeners from starting in older epochs, whose audio is out of date.
     pub fn join_from(&mut self, epoch: u64) {
         self.joins_from = self.joins_from.max(epoch);
     }
 
-    /// Sets the headers in force before the oldest frame, for a log that begins in the middle of a chain. A header that
-    /// is not from before the oldest frame is nothing.
+    /// Sets the headers in effect before the oldest frame, for a log that starts in the middle of a chain. Ignores a
+    /// header that is not older than the oldest frame.
     pub fn set_header(&mut self, header: Frame) {
         if self.oldest().is_none_or(|oldest| header.position < oldest) {
             self.header = Some(Frame { data: Bytes::copy_from_slice(&header.data), ..header });
         }
     }
 
-    /// Sets the title in force before the oldest frame; one that the frames said is newer.
+    /// Sets the initial title. Does nothing if the log already has a title, because a title from a frame is newer.
     pub fn set_title(&mut self, title: Title) {
         self.title.get_or_insert(title);
     }
@@ -177,7 +179,8 @@ impl MountLog {
     /// Appends the next frame.
     ///
     /// # Errors
-    /// [`LogError`], and then nothing has changed.
+    /// [`LogError`] if the frame is stale, a duplicate, out of sequence or of an unknown epoch. The log is then
+    /// unchanged.
     pub fn append(&mut self, frame: Frame) -> Result<(), LogError> {
         self.check(&frame)?;
         if self.missing_before(frame.position) > 0 {
@@ -187,10 +190,11 @@ impl MountLog {
         Ok(())
     }
 
-    /// Appends a frame although frames before it are missing, since nobody has them any more; how many at least.
+    /// Appends a frame even if earlier frames are missing, for when no node has them any more. Returns a lower bound on
+    /// their number.
     ///
     /// # Errors
-    /// [`LogError`] but `Gap`.
+    /// As [`Self::append`], except that a gap is not an error.
     pub fn append_after_gap(&mut self, frame: Frame) -> Result<u64, LogError> {
         self.check(&frame)?;
         let missing = self.missing_before(frame.position);
@@ -217,7 +221,7 @@ impl MountLog {
         Ok(())
     }
 
-    /// Frames that are known to be missing before this one; an empty log misses none.
+    /// Counts the frames known to be missing before `position`. Returns 0 for an empty log.
     fn missing_before(&self, position: Position) -> u64 {
         let Some(newest) = self.newest else { return 0 };
         if position.epoch == newest.epoch {
@@ -225,7 +229,8 @@ impl MountLog {
         }
         let continues = self.epoch_start(position.epoch).and_then(|start| start.continues);
         let before = match continues {
-            // Of the same epoch: its end is missing. Of one between: at least the frames of that one.
+            // The new epoch continues either the newest epoch, whose tail is missing, or a later one that is missing
+            // entirely.
             Some(last) if last.epoch == newest.epoch => last.seq.saturating_sub(newest.seq),
             Some(last) if last.epoch > newest.epoch => last.seq.saturating_add(1),
             _ => 0,
@@ -262,11 +267,11 @@ impl MountLog {
         }
         let (gone_at, oldest) = (gone.position.epoch, self.oldest().map_or(0, |oldest| oldest.epoch));
         if gone.kind == FrameKind::Header {
-            // A copy, which does not keep the rest of its block in memory.
+            // Copy the data, so that the header does not keep its whole block in memory.
             self.header = Some(Frame { data: Bytes::copy_from_slice(&gone.data), ..gone });
         }
         if self.container(gone_at) != self.container(oldest) {
-            // Of another codec than what is there now.
+            // The header belongs to a different container than the remaining frames.
             self.header = None;
         }
         while self.epochs.front().is_some_and(|known| known.start.epoch < oldest) {
@@ -279,9 +284,11 @@ impl MountLog {
         self.epochs.get_mut(at).filter(|known| known.start.epoch == epoch)
     }
 
-    /// How long the frames play of the epochs that say so. Of those that do not, only the bytes count: a guess would forget
-    /// a fast stream before anybody was sent it.
+    /// Total duration of the epochs whose frames have durations. Other epochs are limited only by size: with a guessed
+    /// duration, a high-bitrate stream could be evicted before it was sent.
     fn timed_us(&self) -> u64 {
         self.epochs.iter().filter_map(Epoch::timed).map(|(_, us)| us).sum()
     }
 }
+
+//~ forget_empty_epochs>drop_empty_epochs forget_oldest>evict_oldest gone>evicted gone_at>evicted_epoch

@@ -13,21 +13,21 @@ mod tests;
 
 const HEADER_BYTES: usize = 4;
 
-/// kbit/s by the header's index, which counts from 1. Index 0 is "free format": the length is not in the header, no
-/// encoder of streams makes it and few players play it, so it is passed over as no frame. Index 15 is forbidden.
+/// Bit rates in kbit/s by header index, starting at 1. Index 0 is "free format", whose header gives no length. It is
+/// skipped, because no streaming encoder produces it and few players support it. Index 15 is forbidden.
 type BitRates = [u16; 14];
 const MPEG1_LAYER1: BitRates = [32, 64, 96, 128, 160, 192, 224, 256, 288, 320, 352, 384, 416, 448];
 const MPEG1_LAYER2: BitRates = [32, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320, 384];
 const MPEG1_LAYER3: BitRates = [32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320];
 const MPEG2_LAYER1: BitRates = [32, 48, 56, 64, 80, 96, 112, 128, 144, 160, 176, 192, 224, 256];
 const MPEG2_LAYER2_3: BitRates = [8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160];
-/// Samples a second of MPEG 1; MPEG 2 has half as many, MPEG 2.5 a quarter.
+/// MPEG 1 sample rates. MPEG 2 uses half of these and MPEG 2.5 a quarter.
 const MPEG1_RATES_HZ: [u32; 3] = [44_100, 48_000, 32_000];
 
 /// The bits of a header that stay the same in a stream: version, layer (byte 1), sample rate (byte 2).
 const KEY_MASK: u32 = 0x001e_0c00;
 
-/// MPEG audio's headers.
+/// Recognizes MPEG audio frame headers.
 #[derive(Debug, Default)]
 pub(crate) struct MpegAudio;
 
@@ -43,8 +43,8 @@ impl Codec for MpegAudio {
         }
     }
 
-    /// The first frame of a file by LAME and others, with silence and a Xing, Info or VBRI header in it: how long the
-    /// file is, and its seek table.
+    /// Detects the silent Xing, Info or VBRI frame that LAME and other encoders put first. It holds the file's length
+    /// and seek table.
     fn is_about_file(header: &Header, frame: &[u8]) -> bool {
         if layer(header.key) != 3 {
             return false;
@@ -55,7 +55,7 @@ impl Codec for MpegAudio {
             (_, 1) => 9,
             _ => 17,
         };
-        // With a checksum after the header, encoders do and do not count it in.
+        // Encoders disagree on whether a checksum after the header shifts the tag.
         let places = [(side_info_bytes, 0), (side_info_bytes, 2), (32, 0)];
         places.into_iter().any(|(zeros, checksum_bytes)| {
             let start = HEADER_BYTES + checksum_bytes;
@@ -73,7 +73,7 @@ enum Version {
     Mpeg25,
 }
 
-/// The version in a header (or its key); a reserved one counts as 2.5, which [`parse`] has refused before.
+/// Returns the version in a header or key. The reserved value maps to 2.5, but [`parse`] has already rejected it.
 fn version(header: u32) -> Version {
     match header >> 19 & 3 {
         3 => Version::Mpeg1,
@@ -82,7 +82,7 @@ fn version(header: u32) -> Version {
     }
 }
 
-/// The layer in a header (or its key); 4 for a reserved one.
+/// Returns the layer in a header or key, or 4 for the reserved value.
 fn layer(header: u32) -> u32 {
     4 - (header >> 17 & 3)
 }
@@ -119,7 +119,7 @@ fn parse(header: u32) -> Option<Header> {
     Some(Header { key: header & KEY_MASK, len: (slots * slot_bytes) as usize, samples, rate_hz, channels, kbit_per_s })
 }
 
-/// Cuts MPEG audio into its frames.
+/// Splits MPEG audio into frames.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Mp3Parser(FrameScanner<MpegAudio>);
 
@@ -132,7 +132,7 @@ impl Mp3Parser {
         self.0.finish()
     }
 
-    /// `mp3 44100 Hz stereo 128 kbit/s`, without the bit rate where it varies.
+    /// Returns a description such as `mp3 44100 Hz stereo 128 kbit/s`. A variable bit rate is omitted.
     pub(crate) fn describe(&self) -> String {
         let Some(header) = self.0.last() else { return String::new() };
         let channels = channels_name(header.channels);
@@ -148,3 +148,5 @@ impl Mp3Parser {
         self.0.skipped_bytes()
     }
 }
+
+//~ places>layouts

@@ -1,4 +1,4 @@
-//! Fragmented MP4 (ISO 14496-12) with one track of sound, for HLS and for browsers' Media Source Extensions.
+//! Writes fragmented MP4 (ISO 14496-12) with one audio track, for HLS and for browsers' Media Source Extensions.
 
 use crate::{
     AudioCodec, Track,
@@ -6,10 +6,10 @@ use crate::{
 };
 
 const TRACK_ID: [u8; 4] = 1u32.to_be_bytes();
-/// The matrix that turns nothing.
+/// The identity transformation matrix.
 const UNITY: [u32; 9] = [0x1_0000, 0, 0, 0, 0x1_0000, 0, 0, 0, 0x4000_0000];
 const HEAD_BYTES: usize = 8;
-/// What an event with an ID3 tag in it is called (AOM, "Carriage of ID3 Timed Metadata in CMAF").
+/// Scheme URI of events that carry an ID3 tag (AOM, "Carriage of ID3 Timed Metadata in CMAF").
 const ID3_SCHEME: &[u8] = b"https://aomedia.org/emsg/ID3\0";
 
 fn boxed(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
@@ -17,17 +17,17 @@ fn boxed(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
     [&be32(HEAD_BYTES + body.len())[..], name, &body].concat()
 }
 
-/// A box with version and flags, which are one word.
+/// Builds a full box, which starts with version and flags in one 32-bit word.
 fn full(name: &[u8; 4], version_and_flags: u32, parts: &[&[u8]]) -> Vec<u8> {
     boxed(name, &[&version_and_flags.to_be_bytes(), &parts.concat()])
 }
 
-/// Nothing here is larger than a mount log.
+/// Encodes a size. It always fits in 32 bits, because no box is larger than a mount log.
 fn be32(size: usize) -> [u8; 4] {
     u32::try_from(size).unwrap_or(u32::MAX).to_be_bytes()
 }
 
-/// The initialization segment; `None` for Vorbis, which has no place in MP4.
+/// Builds the initialization segment. Returns `None` for Vorbis, which MP4 cannot carry.
 pub(crate) fn init(track: &Track) -> Option<Vec<u8>> {
     let (rate, matrix) = (track.rate_hz.to_be_bytes(), UNITY.map(u32::to_be_bytes).concat());
     let none = |name| full(name, 0, &[&[0; 4]]);
@@ -68,7 +68,8 @@ fn sample_entry(track: &Track) -> Option<Vec<u8>> {
         AudioCodec::Aac => (b"mp4a", elementary_stream(0x40, config)),
         AudioCodec::Mp3 => (b"mp4a", elementary_stream(if track.rate_hz >= 32_000 { 0x6b } else { 0x69 }, config)),
         AudioCodec::Opus => {
-            // `OpusHead` with its numbers the other way round ("Encapsulation of Opus in ISO Base Media File Format" §4.3.2).
+            // `dOps` holds the fields of `OpusHead` in big-endian order ("Encapsulation of Opus in ISO Base Media File
+            // Format" §4.3.2).
             let [channels, _, _, _, _, _, _, gain_low, gain_high, ref mapping @ ..] = *config.get(9..)? else {
                 return None;
             };
@@ -82,13 +83,13 @@ fn sample_entry(track: &Track) -> Option<Vec<u8>> {
             (b"fLaC", full(b"dfLa", 0, &[&[0x80, 0, 0, 34], config]))
         }
     };
-    // The field has 16 bits: higher rates are said by the codec's own box, and here as a fraction of them.
+    // This field has only 16 bits, so higher rates are halved until they fit. The codec's own box has the real rate.
     let rate = (0..u32::BITS).find_map(|halved| u16::try_from(track.rate_hz >> halved).ok())?;
     let format = [0, track.channels, 0, bits, 0, 0, 0, 0];
     Some(boxed(name, &[&[0, 0, 0, 0, 0, 0, 0, 1], &[0; 8], &format, &rate.to_be_bytes(), &[0; 2], &specific]))
 }
 
-/// ISO 14496-1 §7.2.6.5; all its descriptors are shorter than 128 bytes.
+/// Builds the `esds` box (ISO 14496-1 §7.2.6.5). All its descriptors are shorter than 128 bytes.
 fn elementary_stream(object_type: u8, config: &[u8]) -> Vec<u8> {
     let descriptor = |tag: u8, parts: &[&[u8]]| [&[tag, parts.concat().len() as u8][..], &parts.concat()].concat();
     let specific = if config.is_empty() { Vec::new() } else { descriptor(5, &[config]) };
@@ -96,7 +97,7 @@ fn elementary_stream(object_type: u8, config: &[u8]) -> Vec<u8> {
     full(b"esds", 0, &[&descriptor(3, &[&[0, 1, 0], &decoder, &descriptor(6, &[&[2]])])])
 }
 
-/// A packet as MP4 has it: AAC without the header of ADTS.
+/// Converts a packet to an MP4 sample by removing the ADTS header, if any.
 fn sample<'a>(track: &Track, packet: &'a Packet) -> &'a [u8] {
     match (track.codec, &packet.data[..]) {
         (AudioCodec::Aac, [_, flags, ..]) => packet.data.get(if flags & 1 == 0 { 9 } else { 7 }..).unwrap_or_default(),
@@ -104,7 +105,7 @@ fn sample<'a>(track: &Track, packet: &'a Packet) -> &'a [u8] {
     }
 }
 
-/// A fragment whose first packet plays at `start_flicks`. Numbers grow from one to the next.
+/// Builds a fragment that starts at `start_flicks`. `number` must increase with each fragment.
 pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &[Packet]) -> Vec<u8> {
     let samples: Vec<_> = packets.iter().map(|packet| sample(track, packet)).collect();
     let row = |(packet, sample): (&Packet, &&[u8])| [packet.samples.to_be_bytes(), be32(sample.len())];
@@ -116,7 +117,7 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
                 // Offsets count from the start of `moof`.
                 &full(b"tfhd", 0x2_0000, &[&TRACK_ID]),
                 &full(b"tfdt", 1 << 24, &[&rescale(start_flicks, track.rate_hz).to_be_bytes()]),
-                // An offset, and each sample's duration and size.
+                // The flags select a data offset, and a duration and size per sample.
                 &full(b"trun", 0x301, &[&be32(packets.len()), &be32(data_offset), &rows]),
             ],
         );
@@ -125,9 +126,11 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
     [head(head(0).len() + HEAD_BYTES), boxed(b"mdat", &samples)].concat()
 }
 
-/// An event that carries an ID3 tag; it stands before its fragment.
+/// Builds an event that carries an ID3 tag. It must precede its fragment.
 pub(crate) fn id3_event(track: &Track, number: u64, start_flicks: u64, tag: &[u8]) -> Vec<u8> {
     let (rate, time) = (track.rate_hz.to_be_bytes(), rescale(start_flicks, track.rate_hz).to_be_bytes());
     let (until_the_next, id) = ([0xff; 4], (number as u32).to_be_bytes());
     full(b"emsg", 1 << 24, &[&rate, &time, &until_the_next, &id, ID3_SCHEME, b"\0", tag])
 }
+
+//~ full>full_box UNITY>IDENTITY_MATRIX until_the_next>unknown_duration

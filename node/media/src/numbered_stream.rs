@@ -1,6 +1,6 @@
-//! The numbered stream: a mount log in pieces that a browser can play as they are, each with the place where it ends.
+//! Serves a mount log as chunks that a browser can play directly, each labelled with the position of its last frame.
 //!
-//! Who has a piece can ask any node for what comes after it.
+//! A client can use that position to resume the stream on any node.
 
 use std::sync::Arc;
 
@@ -8,33 +8,34 @@ use autoradio_text::Title;
 
 use crate::{AudioCodec, FrameKind, LogError, MountLog, Position, Track, demux::Demuxer, mp4, track::Packet, webm};
 
-/// Frames of so many bytes make one piece.
+/// A chunk ends once its frames reach this size.
 const PIECE_BYTES_MAX: usize = 64 * 1024;
 
-/// Some seconds of sound.
+/// Up to a few seconds of audio, ready for Media Source Extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// Its last frame.
+    /// The position of the chunk's last frame.
     pub upto: Position,
-    /// The type of this and all later pieces, where it is the first of its track; `data` begins with what sets a decoder up then.
+    /// The MIME type, set on the first chunk of each track. `data` then starts with the initialization segment, if
+    /// there is one.
     pub content_type: Option<String>,
-    /// When it plays, from the first piece on, in flicks.
+    /// Start time relative to the first chunk, in flicks.
     pub start_flicks: u64,
-    /// How long it plays, in flicks.
+    /// Play time in flicks.
     pub duration_flicks: u64,
-    /// The title from its start on, where that is news.
+    /// The new title, if it changes at the start of this chunk.
     pub title: Option<Title>,
     /// A segment for Media Source Extensions.
     pub data: Vec<u8>,
 }
 
-/// One listener's place in a log.
+/// Reads chunks from a mount log for one listener.
 #[derive(Debug)]
 pub struct PieceReader {
-    /// The first frame that it has not had, or a place before that which no frame has.
+    /// The next frame to read. It may be an unused position just before that frame.
     next: Position,
     demuxer: Demuxer,
-    /// The MIME types that the listener takes as packed audio; all else is put into MP4 or WebM.
+    /// The MIME types that the listener accepts as packed audio. Other codecs are wrapped in MP4 or WebM.
     packed: Vec<String>,
     track: Option<Arc<Track>>,
     title: Option<Title>,
@@ -43,8 +44,9 @@ pub struct PieceReader {
 }
 
 impl PieceReader {
-    /// For what follows the frame `after`, which may be yet to come here. Without one, or where that has left the log or is long
-    /// past, it begins `burst_us` before now; `None` while there is no frame to begin at.
+    /// Creates a reader that starts after the frame `after`, which need not have arrived yet. If `after` is `None`,
+    /// evicted or outdated, it starts `burst_us` behind the newest frame. Returns `None` if there is no frame to start
+    /// at.
     #[must_use]
     pub fn new(log: &MountLog, after: Option<Position>, burst_us: u64, packed: Vec<String>) -> Option<Self> {
         let next = match after.filter(|after| log.after(Some(*after), 0).is_ok() && !log.is_past(*after)) {
@@ -55,17 +57,17 @@ impl PieceReader {
         let titles = log.frames().filter(|frame| frame.kind == FrameKind::Title);
         let title = match titles.clone().rfind(|title| title.position < next) {
             Some(title) => Some(Title::decode(&title.data)),
-            // The one in force is in a frame that is yet to be read.
+            // The log's current title belongs to a frame that has not been read yet.
             None if titles.count() > 0 => None,
             None => log.title(),
         };
         Some(Self { next, demuxer, packed, track: None, title, time_flicks: 0, count: 0 })
     }
 
-    /// The next piece; `None` while there is no more sound.
+    /// Returns the next chunk, or `None` if no new audio is available.
     ///
     /// # Errors
-    /// [`LogError::Fallen`] where the next frame has left the log.
+    /// [`LogError::Evicted`] if the next frame is no longer in the log.
     pub fn next(&mut self, log: &MountLog) -> Result<Option<Piece>, LogError> {
         if let Some(seq) = self.next.seq.checked_sub(1) {
             log.after(Some(Position { seq, ..self.next }), 0)?;
@@ -111,7 +113,7 @@ impl PieceReader {
                 webm::mux::clusters(track, start_flicks, packets),
             ),
             (None, codec) => (
-                // Firefox, which takes no packed MP3, knows it by no other name.
+                // Firefox does not accept packed MP3, and recognizes MP3 in MP4 only by the name "mp3".
                 format!(
                     "audio/mp4; codecs=\"{}\"",
                     if codec == AudioCodec::Mp3 { "mp3".into() } else { track.codec_name() }
@@ -134,3 +136,5 @@ impl PieceReader {
         }
     }
 }
+
+//~ PIECE_BYTES_MAX>CHUNK_BYTES_MAX Piece>Chunk PieceReader>ChunkReader piece>build_chunk sound>audio taken>accepted

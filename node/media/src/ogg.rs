@@ -1,4 +1,4 @@
-//! Cuts Ogg streams (RFC 3533) into frames: a chain's headers, then its pages.
+//! Splits Ogg streams (RFC 3533) into frames: one for each chain's headers, then its audio pages.
 
 mod chain;
 mod codec;
@@ -24,22 +24,23 @@ pub(crate) use page::{Marks, Page, packet_heads, packets, pages};
 
 use page::{Found, find};
 
-/// A chain's headers: Vorbis' are 4 KiB, and a cover of a megabyte takes 1.4 in a comment. Larger ones are made anew without
-/// their pictures: each listener has to load them before the first sound.
+/// Limit on a chain's headers. Vorbis needs 4 KiB, and 1 MB of cover art takes 1.4 MB as a comment. Larger headers are
+/// rebuilt without pictures, because every listener must download them before any audio.
 const HEADER_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// No picture is larger (FLAC's bound): headers that go on beyond it are junk.
+/// FLAC's limit on the size of a picture. Header data beyond it counts as garbage.
 const LEFT_OUT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Pages (of at most 64 KiB) that are held until the packets are whole that span them: a key frame of video of 1 MiB.
+/// Limit on the pages (up to 64 KiB each) buffered until the packets that span them are complete. Enough for a 1 MiB
+/// video key frame.
 const HELD_PAGES_MAX: usize = 64;
 const HELD_BYTES_MAX: usize = 1024 * 1024;
 
-/// Cuts an Ogg stream into frames.
+/// Splits an Ogg stream into frames.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OggParser {
     buffer: BytesMut,
     skipped: u64,
     state: State,
-    /// Bytes of the chain's headers beyond their bound.
+    /// Header bytes of the current chain that were dropped for exceeding the limit.
     left_out: usize,
     title: Option<Title>,
     title_changed: bool,
@@ -63,11 +64,11 @@ enum State {
 #[derive(Debug, Serialize, Deserialize)]
 struct Audio {
     streams: Vec<Stream>,
-    /// The stream that frames' durations are taken of.
+    /// Index of the stream that determines frame durations.
     main: Option<usize>,
     /// The main stream's time at the end of the last frame.
     end_us: Option<i64>,
-    /// Pages since all packets were whole.
+    /// Pages buffered since the last point at which all packets were complete.
     held: VecDeque<Page>,
     held_bytes: usize,
     /// Serials of the streams whose last page ends within a packet.
@@ -89,8 +90,8 @@ impl Audio {
         self.streams.get(self.main?)
     }
 
-    /// Whether a listener can start at a page: in sound at every one that does not start within a packet, in pictures
-    /// where a key frame starts it (Theora I §7.1: the second bit of the packet is clear).
+    /// Whether a listener can start at this page. For audio, the page must not start within a packet. For video, it
+    /// must start with a key frame (Theora I §7.1: the second bit of the packet is clear).
     fn joins(&self, page: &Page) -> bool {
         if page.continued {
             return false;
@@ -103,9 +104,9 @@ impl Audio {
             && first.is_some_and(|first| first & 0xc0 == 0)
     }
 
-    /// Takes a page of one of the streams.
+    /// Adds a page, and appends any completed frames to `cuts`.
     fn push(&mut self, page: Page, cuts: &mut Vec<Cut>) {
-        // A key frame starts a frame of its own, whatever is open in the other streams.
+        // A key frame starts a new frame even if other streams have incomplete packets.
         if self.has_pictures() && self.joins(&page) {
             cuts.extend(self.cut());
         }
@@ -121,7 +122,7 @@ impl Audio {
         }
     }
 
-    /// Makes a frame of what is held.
+    /// Turns the buffered pages into a frame.
     fn cut(&mut self) -> Option<Cut> {
         let kind = if self.joins(self.held.front()?) { FrameKind::Join } else { FrameKind::Continue };
         let duration_us = self.duration_us();
@@ -136,14 +137,15 @@ impl Audio {
         Some(Cut { kind, duration_us, data })
     }
 
-    /// How long the main stream plays in what is held: differences of rounded times, so that no error adds up.
+    /// Returns the main stream's play time in the buffered pages. Subtracting rounded timestamps keeps errors from
+    /// accumulating.
     fn duration_us(&mut self) -> u32 {
         let Some(main) = self.main_stream() else { return 0 };
         let own = || self.held.iter().filter(|page| page.marks.serial == main.serial);
         let Some(granule) = own().filter_map(Page::granule).last() else { return 0 };
         let units = main.codec.units(granule);
         let Some(end_us) = main.codec.us_of(units) else { return 0 };
-        // An encoder that was there before its source need not begin at 0: the first frame is as long as its packets.
+        // An encoder that ran before it connected does not start at 0, so measure the first frame by its packets.
         let started = || units.saturating_sub(main.codec.units_of(&packet_heads(own()), None)).max(0);
         let start_us = self.end_us.or_else(|| main.codec.us_of(started()));
         self.end_us = Some(end_us);
@@ -152,7 +154,7 @@ impl Audio {
 }
 
 impl OggParser {
-    /// Takes the next bytes; gives the frames that are complete now.
+    /// Parses the next bytes and returns the frames that they complete.
     pub(crate) fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
         self.buffer.extend_from_slice(bytes);
         let mut cuts = Vec::new();
@@ -160,7 +162,7 @@ impl OggParser {
             match find(&self.buffer) {
                 Found::Page(len) => {
                     let page = Page::new(self.buffer.split_to(len).freeze());
-                    self.page(page.expect("what was found to be a page is one"), &mut cuts);
+                    self.page(page.expect("find() has validated the page"), &mut cuts);
                 }
                 Found::Junk(len) if len > 0 => {
                     self.skipped += len as u64;
@@ -171,7 +173,8 @@ impl OggParser {
         }
     }
 
-    /// The source has ended. A packet that is not whole is dropped: what comes after it would be taken for its rest.
+    /// Ends the stream. An incomplete packet is dropped, because decoders would take the next source's data for its
+    /// remainder.
     pub(crate) fn finish(&mut self) -> Vec<Cut> {
         self.skipped += self.buffer.len() as u64;
         self.buffer.clear();
@@ -179,7 +182,7 @@ impl OggParser {
         Vec::new()
     }
 
-    /// Forgets the chain, and counts what was held of it.
+    /// Discards the current chain and counts its buffered bytes as skipped.
     fn leave(&mut self) {
         let held = match std::mem::take(&mut self.state) {
             State::Idle => 0,
@@ -227,7 +230,7 @@ impl OggParser {
         }
     }
 
-    /// Takes a BOS page: of the chain that is being begun, or the first of a new one.
+    /// Handles a BOS page, which adds a stream to the chain being read or starts a new chain.
     fn begin(&mut self, page: &Page, cuts: &mut Vec<Cut>) {
         if let State::Headers { streams, data, bos_only: true } = &mut self.state
             && streams.iter().all(|stream| stream.serial != page.marks.serial)
@@ -250,7 +253,7 @@ impl OggParser {
         self.state = State::Headers { streams: vec![Stream::new(page)], data, bos_only: true };
     }
 
-    /// The headers are complete: they become a frame, and the chain's audio begins.
+    /// Emits the completed headers as one frame and switches to reading audio.
     fn complete(&mut self, cuts: &mut Vec<Cut>) {
         let State::Headers { streams, data, .. } = std::mem::take(&mut self.state) else { return };
         let (title, len) = (streams.iter().find_map(Stream::title), data.len());
@@ -269,7 +272,7 @@ impl OggParser {
         self.state = State::Audio(Audio::new(streams));
     }
 
-    /// What the chain is, for people.
+    /// Returns a human-readable description of the current chain.
     pub(crate) fn describe(&self) -> String {
         let State::Audio(Audio { streams, .. }) = &self.state else { return String::new() };
         let known: Vec<_> =
@@ -282,18 +285,18 @@ impl OggParser {
         self.skipped
     }
 
-    /// The title in the comment header of the chain in force.
+    /// The title in the current chain's comment header.
     pub(crate) fn title(&self) -> Option<Title> {
         self.title.clone()
     }
 
-    /// The title, where it is another one than when it was last asked for.
+    /// Returns the title if it has changed since the last call.
     pub(crate) fn take_title(&mut self) -> Option<Title> {
         std::mem::take(&mut self.title_changed).then(|| self.title()).flatten()
     }
 }
 
-/// Whether a page is the first after the headers, where not the headers but what follows them says so.
+/// Whether this is the first page after the headers, for streams whose headers do not mark their own end.
 fn ends_headers(streams: &[Stream], page: &Page) -> bool {
     if !streams.iter().all(|stream| stream.complete() || stream.open_ended()) {
         return false;
@@ -305,3 +308,5 @@ fn ends_headers(streams: &[Stream], page: &Page) -> bool {
     };
     stream.complete() || !starts_header()
 }
+
+//~ LEFT_OUT_BYTES_MAX>OMITTED_BYTES_MAX has_pictures>has_video pictures>video joins>is_join_point leave>discard_chain piece>part pieces>parts

@@ -1,9 +1,12 @@
-//! Makes an epoch's Ogg pages run on from those of the epoch before.
+//! Rewrites an epoch's Ogg pages so that they continue those of the previous epoch.
 //!
-//! Where each stream's setup is the same, the second headers are left out; serial, page sequence and granule position
-//! run on, and decoders notice nothing. A chain that only brings other comments within an epoch is passed on, for it
-//! is how players learn of a title. A source's last page does not end its stream, which may be continued; an empty page does,
-//! once such a chain follows. VLC shows no title without that page, and is silent after it unless time begins at 0 again.
+//! If the codec setup is unchanged, the new headers are dropped. Serial, page sequence and granule position continue,
+//! so decoders see one stream. Within an epoch, a chain that changes only the comments is passed on, because that is
+//! how players learn the title.
+//!
+//! The EOS flag of a source's last page is cleared, since another source may continue the stream. When a new title
+//! starts a chain, an empty EOS page ends the old one. VLC shows no title without that page, and goes silent after it
+//! unless time restarts at 0.
 
 mod logical_stream;
 #[cfg(test)]
@@ -23,7 +26,7 @@ use crate::{
 
 use logical_stream::Lane;
 
-/// Serials that a new chain avoids: those of the chains that a listener's player may still know.
+/// How many recent serials a new chain avoids, because a listener's player may still remember them.
 const USED_SERIALS_MAX: usize = 64;
 
 /// Splices one epoch.
@@ -31,25 +34,25 @@ const USED_SERIALS_MAX: usize = 64;
 pub(crate) struct OggSplice {
     before: Joint,
     joint: Option<Joint>,
-    /// The streams of the chain in force; empty where none is known.
+    /// The logical streams of the current chain. Empty if there is no chain.
     lanes: Vec<Lane>,
     used: VecDeque<u32>,
-    /// Whether a chain that only brings other comments within the epoch is passed on.
+    /// Whether to pass on a chain that changes only the comments within the epoch.
     titles: bool,
-    /// Whether the log ends with the end of a stream: its origin died before the next headers.
+    /// Whether the log ends with an EOS page, because its origin died before writing the next headers.
     #[serde(default)]
     has_ended: bool,
-    /// The title that listeners have in the chain in force.
+    /// The title of the chain that listeners are receiving.
     title: Title,
-    /// One that came from outside, until the next place where a chain can begin.
+    /// An external title, waiting for the next point at which a chain can begin.
     next_title: Option<Title>,
-    /// Whether a chain must begin there even if the title is the same.
+    /// Whether to begin a chain at the next join point even if the title is unchanged.
     #[serde(default)]
     needs_chain: bool,
 }
 
 impl OggSplice {
-    /// For an epoch after what the log holds; `joint` says what is known from the content types.
+    /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
     pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
         let mut splice = Self { before: joint, titles: true, ..Self::of_one_chain() };
         let header = log.newest().and_then(|newest| log.header_for(newest));
@@ -72,7 +75,7 @@ impl OggSplice {
         splice
     }
 
-    /// For those who hear one chain only.
+    /// Creates a splicer that merges all compatible chains, for players that stop after the first chain.
     pub(crate) fn of_one_chain() -> Self {
         Self {
             before: Joint::First,
@@ -87,7 +90,7 @@ impl OggSplice {
         }
     }
 
-    /// Has a chain with this title begin, unless the one in force says it by then.
+    /// Schedules a new chain with this title, unless the current chain has the title by then.
     pub(crate) fn set_title(&mut self, title: &Title) {
         self.next_title = Some(title.without_url());
     }
@@ -96,14 +99,14 @@ impl OggSplice {
         self.needs_chain = true;
     }
 
-    /// The end of the chain in force and the headers of that one, if it is due.
+    /// If a new chain is due, returns the end of the current chain and the new headers.
     fn retitle(&mut self) -> Option<Vec<Cut>> {
         let forced = std::mem::take(&mut self.needs_chain).then(|| self.title.clone());
         let title = self.next_title.take().filter(|title| *title != self.title).or(forced)?;
         self.begin_chain(title)
     }
 
-    /// Ends the chain in force and begins one whose only comment is this title.
+    /// Ends the current chain and begins one whose only comment is this title.
     fn begin_chain(&mut self, title: Title) -> Option<Vec<Cut>> {
         let sounds: Vec<usize> = (0..self.lanes.len()).filter(|at| !self.lanes[*at].is_index()).collect();
         let [only] = sounds[..] else { return None };
@@ -131,16 +134,16 @@ impl OggSplice {
         }
     }
 
-    /// How the epoch joins what was before; `None` until its first frame or header has come.
+    /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
     pub(crate) fn joint(&self) -> Option<Joint> {
         self.joint
     }
 
-    /// The frames that a cut becomes: one, none for headers that are left out, more where a title begins a chain.
+    /// Rewrites a frame. Returns nothing for dropped headers, and extra frames if a title begins a chain.
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
         match cut.kind {
             FrameKind::Header => self.header(cut),
-            // Another splicer's.
+            // Drop an EOS page that another splicer inserted.
             FrameKind::Continue if is_last_page(&cut.data) => Vec::new(),
             FrameKind::Join | FrameKind::Continue => {
                 let header = if cut.kind == FrameKind::Join { self.retitle() } else { None };
@@ -153,7 +156,7 @@ impl OggSplice {
 
     fn header(&mut self, cut: Cut) -> Vec<Cut> {
         let new = streams(&cut.data);
-        // Between epochs another comment is the encoder's business; within one it is a title.
+        // Changed comments are ignored at the start of an epoch. Within an epoch they announce a new title.
         let first = self.joint.is_none();
         let matched = self.matched(&new, self.titles && !first);
         self.joint.get_or_insert(match (self.before, &matched) {
@@ -176,13 +179,14 @@ impl OggSplice {
             self.lanes.push(Lane::begin(stream, serial));
         }
         self.lanes.iter_mut().filter(|_| from_zero).for_each(Lane::restart_time);
-        // Players stumble over a chain without sound: a title that is waiting takes the place of these headers' comments.
+        // Players fail on a chain without audio, so a pending title replaces the comments of these headers.
         let retitled = self.retitle().or_else(|| if is_unsafe { self.begin_chain(self.title.clone()) } else { None });
         let header = retitled.unwrap_or_else(|| vec![Cut { data: self.rewrite_header(cut.data), ..cut }]);
         end.into_iter().chain(header).collect()
     }
 
-    /// The lanes in force, each with the new stream that goes on in it; `None` where the two chains are not alike.
+    /// Pairs each current logical stream with the new stream that continues it. Returns `None` if the chains are
+    /// incompatible.
     fn matched(&self, new: &[Stream], with_comments: bool) -> Option<Vec<Lane>> {
         let mut old: Vec<_> = self.lanes.iter().filter(|lane| !lane.is_index()).collect();
         let mut lanes = Vec::new();
@@ -195,10 +199,10 @@ impl OggSplice {
         (old.is_empty() && !lanes.is_empty()).then_some(lanes)
     }
 
-    /// A serial that no chain before had: decoders take equal serials for the same stream.
+    /// Returns a serial that no recent chain has used. Decoders treat equal serials as the same stream.
     fn fresh(&self, serial: u32) -> u32 {
         let taken = |serial: &u32| !self.used.contains(serial);
-        // One of as many as are remembered and one more is free.
+        // There are more candidates than remembered serials, so one is always free.
         (0..=USED_SERIALS_MAX as u32 + 1).map(|step| serial.wrapping_add(step)).find(taken).unwrap_or(serial)
     }
 
@@ -212,14 +216,14 @@ impl OggSplice {
 
     fn rewrite(&mut self, data: Bytes) -> Bytes {
         let mut pages = pages(&data);
-        // Not in the first stream, which passes as it is.
+        // Shorten the chain's first audio page. The very first stream passes unchanged.
         if let ([only], 2..) = (&mut self.lanes[..], self.used.len())
             && let Some(two) = pages.first().and_then(|first| only.opening(first))
         {
             pages.splice(..1, two);
         }
         self.each_lane(&pages, Lane::start);
-        // The first stream that is heard of says where the chain's time starts, for all of them.
+        // The first stream with a known start time sets the time origin for all streams.
         if let Some(start) = self.lanes.iter().find_map(Lane::start_us) {
             self.lanes.iter_mut().for_each(|lane| lane.set_origin(start));
         }
@@ -236,7 +240,7 @@ fn is_last_page(data: &Bytes) -> bool {
     Page::new(data.clone()).is_some_and(|page| page.marks.eos && page.pieces().is_empty())
 }
 
-/// Whether `data` is a splicer's last page of a stream that these headers did not begin.
+/// Whether `data` is a splicer's EOS page for a stream that these headers did not begin.
 pub(crate) fn ends_other_stream(data: &Bytes, header: impl FnOnce() -> Option<Bytes>) -> bool {
     let serial = Page::new(data.clone()).filter(|_| is_last_page(data)).map(|page| page.marks.serial);
     serial.is_some_and(|serial| header().is_some_and(|it| pages(&it).iter().all(|page| page.marks.serial != serial)))
@@ -250,3 +254,5 @@ fn joined(mut parts: Vec<Bytes>) -> Bytes {
     parts.iter().for_each(|part| data.extend_from_slice(part));
     data.freeze()
 }
+
+//~ fresh>unused_serial taken>is_free sounds>audio_streams sound>is_audio of_one_chain>single_chain each_lane>for_each_stream

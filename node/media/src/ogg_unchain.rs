@@ -1,5 +1,5 @@
-//! One Ogg stream made of those that follow one another. Encoders begin a new one with each title, and browsers play the first
-//! and fall silent: their makers have it so.
+//! Merges chained Ogg streams into one. Encoders begin a new chain for each title, but browsers by design play only the
+//! first chain.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use crate::{
     Container, Cut, EpochStart, Frame, FrameKind, LogError, LogLimits, MountLog, Position, ogg_splice::OggSplice,
 };
 
-/// A log as one chain, for as long as the codec's setup stays the same. Its frames are at the places of those that they are made of.
+/// A copy of a mount log that stays one chain while the codec setup is unchanged. Frames keep their original positions.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OneChain {
     log: MountLog,
@@ -24,13 +24,13 @@ impl Default for OneChain {
 }
 
 impl OneChain {
-    /// The log.
+    /// The rewritten log to serve to listeners.
     #[must_use]
     pub fn log(&self) -> &MountLog {
         &self.log
     }
 
-    /// Takes in what `log` has more than when it was looked at last.
+    /// Copies the frames that were appended to `log` since the last call.
     pub fn follow(&mut self, log: &MountLog) {
         let frames = match log.after(self.upto, usize::MAX) {
             Err(LogError::Fallen { .. }) => {
@@ -48,10 +48,10 @@ impl OneChain {
         }
     }
 
-    /// Begins a frame's epoch, and with another container, or in the middle of a chain, its headers.
+    /// Begins the frame's epoch. After a container change or a start in mid-chain, also copies the headers.
     fn begin(&mut self, start: &EpochStart, log: &MountLog, frame: &Frame) {
         if self.log.epoch_start(start.epoch).is_none() {
-            // What is missing before it is missing there, too.
+            // Any gap before this epoch is also a gap in the original log.
             let _stale = self.log.begin_epoch(EpochStart { continues: None, ..start.clone() });
         }
         let container = Some(Container::of_mime(&start.content_type));
@@ -67,12 +67,12 @@ impl OneChain {
 
     fn push(&mut self, frame: Frame) {
         if let Some(frame) = self.made_of(frame) {
-            // Headers that are left out are gaps; nothing is stale that was not there.
+            // Dropped headers leave gaps. The frame cannot be stale, because the original log accepted it.
             let _missing = self.log.append_after_gap(frame);
         }
     }
 
-    /// What a frame becomes; `None` for headers that are left out.
+    /// Rewrites a frame. Returns `None` for dropped headers.
     fn made_of(&mut self, frame: Frame) -> Option<Frame> {
         if self.container != Some(Container::Ogg) || frame.kind == FrameKind::Title {
             return Some(frame);
@@ -93,7 +93,7 @@ mod tests {
         tests::{cuts, opus},
     };
 
-    /// A log of an epoch with these streams, one after the other.
+    /// Builds a log with one epoch that holds these streams in sequence.
     fn log(streams: &[Bytes]) -> MountLog {
         let mut log = MountLog::new(LogLimits::default());
         log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
@@ -130,3 +130,5 @@ mod tests {
         assert_eq!(one.log().join_point(u64::MAX), later.join_point(u64::MAX));
     }
 }
+
+//~ OneChain>UnchainedLog made_of>rewrite made>rewritten who_comes_in_the_middle_of_a_song_has_its_headers>copy_that_starts_mid_song_has_its_headers

@@ -1,8 +1,8 @@
-//! Goes on with a stream by what was heard, and not by time.
+//! Resumes a relayed stream by matching content instead of time.
 //!
-//! Who connects to another station's server is sent some seconds of the past at first. What of it is in the mount's log already
-//! is recognised by its bytes, and left out, so that a stream that was fetched over another connection, by another node or from
-//! another server goes on where it ended: nothing is missing, and nothing is heard twice.
+//! An upstream server starts each connection with a burst of a few seconds of past audio. The part that is already in
+//! the mount log is recognized by its bytes and dropped. The stream thus continues without a gap or a repeat, even if
+//! the connection, the node or the upstream server has changed.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -16,32 +16,32 @@ use crate::{Container, Cut, FrameKind, MountLog, ogg, webm};
 #[cfg(test)]
 mod tests;
 
-/// What is not known is held so long, since known pieces may follow: the past comes at once, as fast as the line is.
+/// How long unmatched audio is buffered in case a match follows. The burst arrives at line speed, so this can be short.
 const SURE: Duration = Duration::from_millis(500);
-/// So long at most nothing is heard because all of it was heard already: a server may be further behind than the one before.
-/// Then it is better heard twice than not at all.
+/// How long duplicate audio is dropped at most. The new server may lag far behind the old one, and a repeat is better
+/// than silence.
 const LIMIT: Duration = Duration::from_secs(3);
-/// Held at most: half a minute of the best MP3, and a few seconds of FLAC.
+/// Buffer limit: half a minute of MP3 at the highest bit rate, or a few seconds of FLAC.
 const HELD_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Shorter pieces are silence, or could be chance.
+/// Shorter packets are not matched, because they are silence or could match by chance.
 const TELLING_BYTES: usize = 16;
-/// Of a block of WebM its end counts: times are rewritten, and stand before it.
+/// Only the end of a WebM block is compared, because the time code at its start is rewritten.
 const BLOCK_END_BYTES: usize = 64;
 
-/// Leaves out what was heard already of a connection's beginning.
+/// Drops the audio at the start of a connection that is already in the mount log.
 #[derive(Debug, Default)]
 pub struct Overlap {
     container: Container,
-    /// Pieces of the log, each of which is there once: silence says nothing of the place.
+    /// The packets that occur exactly once in the log. Repeated packets, such as silence, do not identify a position.
     heard: BTreeMap<Bytes, bool>,
-    /// The last of them.
+    /// The last of the unique packets.
     last: Option<Bytes>,
-    /// What comes after it in the log.
+    /// The log's packets after `last`.
     rest: VecDeque<Bytes>,
-    /// What came so far, while it is not known where the log ends in it.
+    /// Frames buffered until the end of the log is found among them.
     held: Vec<Cut>,
     held_bytes: usize,
-    /// Up to here of what is held was heard.
+    /// The number of buffered frames that are known to be in the log.
     known: usize,
     known_at: Duration,
     dropped_us: u64,
@@ -49,7 +49,7 @@ pub struct Overlap {
 }
 
 impl Overlap {
-    /// For a connection that brings this type, after what `log` holds.
+    /// Creates a filter for a new connection of this content type that continues `log`.
     #[must_use]
     pub fn new(content_type: &str, log: &MountLog) -> Self {
         let container = Container::of_mime(content_type);
@@ -57,7 +57,7 @@ impl Overlap {
         for frame in log.frames().filter(|frame| is_sound(frame.kind)) {
             let start = log.epoch_start(frame.position.epoch);
             if start.is_none_or(|start| Container::of_mime(&start.content_type) != container) {
-                // A decoder that heard another codec since begins anew.
+                // Audio before a codec change cannot be continued, because decoders have restarted since.
                 (it.heard, it.rest) = Default::default();
                 continue;
             }
@@ -76,7 +76,7 @@ impl Overlap {
         it
     }
 
-    /// Takes what came until so long after the first bytes; gives what is to be heard.
+    /// Filters frames that arrived `at` after the connection's first bytes. Returns the frames to play.
     pub fn push(&mut self, cuts: Vec<Cut>, at: Duration) -> Vec<Cut> {
         if self.is_over() {
             return cuts;
@@ -98,26 +98,26 @@ impl Overlap {
         new
     }
 
-    /// No more is waited for: gives what is held and was not heard.
+    /// Stops searching and returns the buffered frames that are not in the log.
     pub fn finish(&mut self) -> Vec<Cut> {
         self.is_open = true;
         self.rest.clear();
         self.let_go()
     }
 
-    /// How long that plays which was left out, in microseconds.
+    /// Duration of the dropped audio, in microseconds.
     #[must_use]
     pub fn dropped_us(&self) -> u64 {
         self.dropped_us
     }
 
-    /// Whether nothing more will be left out.
+    /// Whether filtering has finished, so that all further frames pass.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.is_open && self.rest.is_empty()
     }
 
-    /// Holds a cut; whether the log ends with it.
+    /// Buffers a frame. Returns whether it ends with the log's last unique packet.
     fn find_last(&mut self, cut: Cut, at: Duration) -> bool {
         let piece = is_sound(cut.kind).then(|| pieces(self.container, &cut.data).pop()).flatten();
         self.held_bytes += cut.data.len();
@@ -127,7 +127,7 @@ impl Overlap {
         self.last.as_ref() == Some(&piece)
     }
 
-    /// After the last piece that stands for its place the log may have silence, which was heard as well.
+    /// Drops frames that repeat the log's tail after its last unique packet, which is usually silence.
     fn after_last(&mut self, cut: Cut) -> Option<Cut> {
         if !is_sound(cut.kind) {
             return Some(cut);
@@ -143,7 +143,7 @@ impl Overlap {
         None
     }
 
-    /// What is held and was not heard, behind the headers in force.
+    /// Empties the buffer. Returns the frames that are not in the log, preceded by their headers.
     fn let_go(&mut self) -> Vec<Cut> {
         let mut held = std::mem::take(&mut self.held);
         let new = held.split_off(self.known.min(held.len()));
@@ -157,7 +157,7 @@ fn is_sound(kind: FrameKind) -> bool {
     matches!(kind, FrameKind::Join | FrameKind::Continue)
 }
 
-/// The parts of a frame that stay the same on their way into the log.
+/// Returns the parts of a frame that splicing does not change.
 fn pieces(container: Container, data: &Bytes) -> Vec<Bytes> {
     match container {
         Container::Mp3 | Container::Adts => vec![data.clone()],
@@ -172,8 +172,10 @@ fn pieces(container: Container, data: &Bytes) -> Vec<Bytes> {
             let blocks = webm::blocks(data).into_iter();
             blocks.map(|block| data.slice_ref(&block[block.len().saturating_sub(BLOCK_END_BYTES)..])).collect()
         }
-        // Cut anywhere.
+        // FLAC frames are renumbered, so compare only their subframes.
         Container::Flac => crate::flac::subframes(data).into_iter().collect(),
         Container::Bytes => Vec::new(),
     }
 }
+
+//~ SURE>MATCH_WAIT LIMIT>SEARCH_TIMEOUT HELD_BYTES_MAX>BUFFER_BYTES_MAX TELLING_BYTES>MATCH_BYTES_MIN heard>unique_packets held>buffered held_bytes>buffered_bytes known>matched known_at>matched_at is_open>is_search_done it>overlap is_heard>is_duplicate let_go>release is_sound>is_audio pieces>packets piece>packet

@@ -1,4 +1,4 @@
-//! From a source's bytes to frames.
+//! Selects and runs the frame parser for a source's content type.
 
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Cuts a source's bytes into frames; never panics and never holds more than a frame's bound, whatever comes.
+/// Splits a source's bytes into frames. For any input, it never panics and buffers at most one maximum-size frame.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Parser(Inner);
 
@@ -40,13 +40,13 @@ impl Parser {
         })
     }
 
-    /// One that takes any bytes for frames.
+    /// Creates a pass-through parser that treats any bytes as frames.
     #[must_use]
     pub(crate) fn raw() -> Self {
         Self(Inner::Raw(RawParser))
     }
 
-    /// Takes the next bytes; gives the frames that are complete now.
+    /// Parses the next bytes and returns the frames that they complete.
     pub fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
         match &mut self.0 {
             Inner::Mp3(parser) => parser.push(bytes),
@@ -58,7 +58,7 @@ impl Parser {
         }
     }
 
-    /// The source has ended: gives what is still held and whole.
+    /// Returns the complete frames that are still buffered. Call this when the source has ended.
     pub fn finish(&mut self) -> Vec<Cut> {
         match &mut self.0 {
             Inner::Mp3(parser) => parser.finish(),
@@ -70,7 +70,7 @@ impl Parser {
         }
     }
 
-    /// What the stream is, for people: `mp3 44100 Hz stereo`, `ogg vorbis 48000 Hz stereo`; empty while unknown.
+    /// Returns a description such as `mp3 44100 Hz stereo`, or an empty string if the format is not yet known.
     #[must_use]
     pub fn describe(&self) -> String {
         match &self.0 {
@@ -83,7 +83,7 @@ impl Parser {
         }
     }
 
-    /// Bytes that were no part of any frame and were passed over, since the start.
+    /// The total number of bytes skipped because they belonged to no frame.
     #[must_use]
     pub fn skipped_bytes(&self) -> u64 {
         match &self.0 {
@@ -96,7 +96,7 @@ impl Parser {
         }
     }
 
-    /// Whether what is being passed over is a tag, after which sound is to be expected.
+    /// Whether the parser is skipping an ID3 tag, so that audio can be expected to follow.
     #[must_use]
     pub fn is_in_tag(&self) -> bool {
         match &self.0 {
@@ -106,7 +106,7 @@ impl Parser {
         }
     }
 
-    /// The title that the stream itself carries, when it has changed.
+    /// Returns the title embedded in the stream, if it has changed since the last call.
     pub fn take_title(&mut self) -> Option<Title> {
         match &mut self.0 {
             Inner::Ogg(parser) => parser.take_title(),

@@ -1,27 +1,29 @@
-//! For how long frames play, also those of MPEG-TS and AC-3, which are cut anywhere and do not say it: a file of these must not be read
-//! faster than it plays either. Where in doubt it is counted too short, so that no live source is held up.
+//! Estimates the play time of frames, including MPEG-TS and AC-3, whose frames are split anywhere and have no duration.
+//! Files in those formats must also be read in real time. When in doubt the estimate is too short, so that a live
+//! source is never throttled.
 
 use crate::{Cut, ts};
 
-/// Clock references come ten times a second at least (ISO/IEC 13818-1 §2.7.2); a longer step is a jump of the clock.
+/// Program clock references occur at least ten times per second (ISO/IEC 13818-1 §2.7.2). A step of over a second is a
+/// clock jump.
 const PCR_STEP_MAX: u64 = 90_000;
 
-/// Follows one source's frames.
+/// Estimates the play time of one source's frames.
 #[derive(Debug, Default)]
 pub struct PlayTime(Option<Clock>);
 
 #[derive(Debug)]
 enum Clock {
-    /// What frames say.
+    /// Uses the durations that the parser provides.
     Frames,
-    /// The first PID that had a clock reference, and its last one in 90 kHz.
+    /// Uses MPEG-TS clock references. Holds the first PID that had one, and its latest value in 90 kHz ticks.
     Pcr(Option<(u16, u64)>),
-    /// Sync frames that are as the first.
+    /// Counts the AC-3 sync frames that match the first one.
     Ac3(Ac3Header),
 }
 
 impl PlayTime {
-    /// Of the next frame, in microseconds.
+    /// Returns the play time of the next frame, in microseconds.
     pub fn of(&mut self, cut: &Cut) -> u32 {
         let clock = self.0.get_or_insert_with(|| match cut.data.first() {
             _ if cut.duration_us > 0 => Clock::Frames,
@@ -39,7 +41,7 @@ impl PlayTime {
     }
 }
 
-/// How far the clock has gone on in the whole packets among these bytes.
+/// Returns how far the clock advances in the complete packets within `bytes`.
 fn pcr_ticks(bytes: &[u8], last: &mut Option<(u16, u64)>) -> u64 {
     let is_aligned = |at: &usize| bytes.iter().skip(*at).step_by(ts::PACKET_BYTES).all(|byte| *byte == ts::SYNC);
     let packets = (0..ts::PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default();
@@ -60,7 +62,7 @@ fn pcr(packet: &[u8]) -> Option<(u16, u64)> {
         .then(|| (u16::from_be_bytes([high & 0x1f, low]), u64::from_be_bytes([0, 0, 0, a, b, c, d, e]) >> 7))
 }
 
-/// What stays the same in the sync frames of one substream of AC-3 or E-AC-3 (ATSC A/52 §5.4.1, Annex E).
+/// The fields that are constant across the sync frames of one AC-3 or E-AC-3 substream (ATSC A/52 §5.4.1, Annex E).
 #[derive(Debug, PartialEq, Eq)]
 struct Ac3Header {
     constant: [u8; 3],
@@ -118,3 +120,5 @@ mod tests {
         }
     }
 }
+
+//~ a_transport_stream_plays_as_its_clock_goes_and_a_jump_is_no_sound>transport_stream_is_timed_by_its_clock_ignoring_jumps ac_3_plays_as_long_as_its_frames_and_what_is_not_known_for_no_time>ac3_is_timed_by_its_frames_and_unknown_formats_count_as_zero no_bytes_panic>arbitrary_bytes_never_panic

@@ -1,26 +1,27 @@
-//! Whether players that hear one stream can go on with another one in the same connection (measured: `docs/design.md`).
+//! Decides whether players can switch from one stream to another within a connection. The rules come from measurements
+//! (`docs/architecture.md`).
 
 use bytes::Bytes;
 
 use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, webm::setup::Setup};
 
-/// Frames that are looked at: enough to be in sync.
+/// How many frames are inspected. Enough for the parser to synchronize.
 const FRAMES: usize = 4;
-/// How much of a MIME type is shown: the source chose it.
+/// Limit on the displayed length of a MIME type, which is untrusted input.
 const NAME_CHARS_MAX: usize = 64;
 
-/// What a decoder was set up with that hears a log.
+/// The format that a decoder of a stream is set up for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Format {
     content_type: String,
-    /// The headers of the chain that is heard, in Ogg and WebM.
+    /// The current chain's headers, for containers that have them.
     header: Option<Bytes>,
-    /// Codec, rate and channels, where each frame says them.
+    /// Codec, sample rate and channels, for formats that state them in every frame.
     frames: String,
 }
 
 impl Format {
-    /// What a log is heard in; `None` where it is empty.
+    /// Returns the log's current format, or `None` if the log is empty.
     #[must_use]
     pub fn of(log: &MountLog) -> Option<Self> {
         let newest = log.newest()?;
@@ -30,7 +31,7 @@ impl Format {
         Some(Self { content_type, header, frames })
     }
 
-    /// What a file is heard in, by its first bytes; `None` where they have no sound.
+    /// Returns a file's format from its first bytes, or `None` if they contain no audio.
     #[must_use]
     pub fn of_file(content_type: &str, start: &Bytes) -> Option<Self> {
         let (mut parser, mut header) = (Parser::new(content_type), None);
@@ -42,7 +43,7 @@ impl Format {
         Some(Self { content_type: content_type.to_owned(), header, frames })
     }
 
-    /// For people: `ogg vorbis 44100 Hz stereo`.
+    /// Returns a description such as `ogg vorbis 44100 Hz stereo`.
     #[must_use]
     pub fn describe(&self) -> String {
         let Some(header) = &self.header else { return self.frames.clone() };
@@ -74,7 +75,7 @@ impl Format {
         self.header.as_deref()
     }
 
-    /// Whether who hears this can go on with the other, whatever the player.
+    /// Whether every player can switch from this format to `other` without reconnecting.
     #[must_use]
     pub fn can_go_on_with(&self, other: &Self) -> bool {
         if !Container::same_stream(&self.content_type, &other.content_type) {
@@ -89,7 +90,7 @@ impl Format {
     }
 }
 
-/// Codec, rate and channels of frames that each say so.
+/// Describes the codec, sample rate and channels of the log's newest frames.
 fn format(log: &MountLog, content_type: &str) -> String {
     let mut parser = Parser::new(content_type);
     let newest: Vec<_> = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).take(FRAMES).collect();
@@ -98,7 +99,7 @@ fn format(log: &MountLog, content_type: &str) -> String {
     without_bit_rate(&parser)
 }
 
-/// The bit rate may change at any frame.
+/// Returns the parser's description without the bit rate, which may change at any frame.
 fn without_bit_rate(parser: &Parser) -> String {
     let described = parser.describe();
     let without = described.strip_suffix(" kbit/s").and_then(|described| described.rsplit_once(' '));
@@ -121,7 +122,7 @@ mod tests {
     }
 
     fn can_follow(before: &MountLog, after: &MountLog) -> bool {
-        let of = |log| Format::of(log).expect("it has frames");
+        let of = |log| Format::of(log).expect("the log has frames");
         of(before).can_go_on_with(&of(after))
     }
 
@@ -138,3 +139,5 @@ mod tests {
         assert_eq!(Format::of(&MountLog::new(LogLimits::default())), None);
     }
 }
+
+//~ can_go_on_with>is_compatible_with described>description the_same_codec_rate_and_channels>compatibility_needs_the_same_codec_rate_and_channels

@@ -1,4 +1,4 @@
-//! Playlists that name several nodes, so that a player goes to the next one when a node dies.
+//! Playlists that list several nodes, so that a player moves to the next one when a node dies.
 
 use std::fmt::Write;
 
@@ -7,8 +7,7 @@ use crate::text::on_one_line;
 #[cfg(test)]
 mod tests;
 
-/// Writing into a `String`.
-const NEVER_FAILS: &str = "a string takes all that is written";
+const NEVER_FAILS: &str = "writing to a String cannot fail";
 
 /// `.m3u` (audio/x-mpegurl): the URLs in order of preference. `title` names the stream.
 #[must_use]
@@ -16,7 +15,7 @@ pub fn m3u(title: &str, urls: &[String]) -> String {
     let title = on_one_line(title);
     let mut list = String::from("#EXTM3U\n");
     for url in urls {
-        // -1: it has no end.
+        // A length of -1 means an endless stream.
         writeln!(list, "#EXTINF:-1,{title}\n{}", clean_url(url)).expect(NEVER_FAILS);
     }
     list
@@ -51,12 +50,13 @@ pub fn xspf(title: &str, urls: &[String]) -> String {
     list
 }
 
-/// A URL has no blanks and no control characters; if one has, it must not begin a line of its own.
+/// Removes whitespace and control characters, so that a URL cannot inject a line.
 fn clean_url(url: &str) -> String {
     url.chars().filter(|c| !c.is_control() && !c.is_whitespace()).collect()
 }
 
-/// For XML's text and attributes. Control characters are gone already; what else XML 1.0 cannot say is left out.
+/// Escapes XML text or an attribute, and drops characters that XML 1.0 forbids. The caller has removed control
+/// characters.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! Keeps a mount at one second of audio per second (invariant 13).
+//! Keeps a mount at one second of audio per second: invariant 13 (`docs/architecture.md`).
 //!
 //! Each mount log has a [`PlayoutClock`], which compares the audio in the log with the time that has passed. Each source has a
 //! [`Regulator`], which decides from that clock which frames to play, hold or drop, and which gaps to fill.
@@ -73,8 +73,8 @@ impl PlayoutClock {
         self.end_us = Some(micros(now).saturating_add(lead_us));
     }
 
-    /// Adopts an upstream's lead. That is too high by the time it took to arrive, which would add up over many takeovers, so a
-    /// slightly lower lead of this clock is kept.
+    /// Adopts an upstream's lead. The reported lead is too high by its transit time, and that error would accumulate
+    /// over many takeovers. So this clock keeps its own lead if that is slightly lower.
     pub fn follow(&mut self, now: Duration, lead_us: i64) {
         let own_us = self.lead_us(now).unwrap_or(lead_us);
         self.set_lead(now, own_us.clamp(lead_us.saturating_sub(ROUND_TRIP_US_MAX), lead_us));
@@ -87,7 +87,7 @@ impl PlayoutClock {
         }
     }
 
-    /// Reduces the deficit to `most`: players that ran dry have paused, and more audio would only delay them.
+    /// Caps the deficit at `max`. Players that ran dry have paused, and more audio would only delay them.
     pub fn limit_deficit(&mut self, now: Duration, most: Duration) {
         self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(most))));
     }
@@ -98,7 +98,8 @@ impl PlayoutClock {
 pub struct PlayerBuffer {
     /// The burst's play time, which every player has.
     pub least: Duration,
-    /// The same, or more at low bit rates, where the burst is measured in bytes. No longer gap is refilled.
+    /// The burst's play time, extended at low bit rates, where the burst is measured in bytes. Longer gaps are not
+    /// refilled.
     pub most: Duration,
     /// The length of the newest frame. Nothing arrives while an encoder fills an Ogg page.
     pub frame: Duration,
@@ -112,7 +113,8 @@ impl PlayerBuffer {
     }
 }
 
-/// How much audio to send to a subscriber whose newest frame is not in this log, if not all of the `backlog_us` after that frame.
+/// Returns how much audio to send to a subscriber whose newest frame is not in this log, or `None` to send all of
+/// `backlog_us`.
 ///
 /// After a partition the subscriber has played another programme for the same time. It lacks only the difference of the leads.
 /// If its lead is the higher one, it must be sent nothing until this log has caught up.
@@ -121,3 +123,5 @@ pub fn lacked_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: 
     let lacked_us = own_lead_us.saturating_sub(subscriber_lead_us);
     (backlog_us > lacked_us.saturating_add(FORK_US).max(0)).then(|| duration(lacked_us))
 }
+
+//~ most>max least>min lacked_after_fork>missing_after_fork lacked_us>missing_us

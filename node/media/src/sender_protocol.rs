@@ -1,7 +1,7 @@
-//! What a sender that numbers its frames sends to a node (`radioctl send`), as bytes.
+//! The wire format in which `radioctl send` sends numbered frames to a node.
 //!
-//! A message is its kind (1 byte), how far the sender has come with it (8), how long it plays in microseconds (4), its length (4), and
-//! so many bytes; all in network order.
+//! A message consists of its kind (1 byte), the next item number (8), the duration in microseconds (4), the payload
+//! length (4) and the payload. All integers are big-endian.
 
 use autoradio_text::Title;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -9,42 +9,42 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::{Cut, FrameKind};
 
 const HEAD_BYTES: usize = 17;
-/// Twice the largest frame that a parser makes: headers of Ogg with a cover.
+/// Twice the largest frame that a parser produces, which is an Ogg header with cover art.
 const DATA_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// What a stream is made of. Each has a number.
+/// One item of a sender's stream. Items are numbered consecutively.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Piece {
-    /// A frame.
+    /// A frame of audio or headers.
     Cut(Cut),
-    /// A title.
+    /// A title change.
     Title(Title),
-    /// Nothing follows.
+    /// The end of the stream.
     End,
 }
 
-/// A piece on its way.
+/// A stream item with its number, as sent on the wire.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Numbered {
-    /// The number of the piece that follows. Title and headers that are said again, where a stream goes on, have no number of their own.
+    /// The number of the following item. A title or header that is repeated on resume does not advance the number.
     pub next: u64,
-    /// The piece.
+    /// The message's payload.
     pub piece: Piece,
 }
 
-/// Why nothing more can be read of a sender.
+/// Why a sender's message cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NumberedError {
-    /// It is of no version.
-    #[error("there is no frame of kind {0}")]
+    /// The message kind is unknown.
+    #[error("unknown frame kind {0}")]
     Kind(u8),
-    /// Beyond the bound.
-    #[error("a frame of {0} bytes is larger than {DATA_BYTES_MAX}")]
+    /// The payload exceeds the size limit.
+    #[error("a frame of {0} bytes exceeds the limit of {DATA_BYTES_MAX} bytes")]
     TooLarge(usize),
 }
 
 impl Piece {
-    /// How long it plays, in microseconds.
+    /// Play time in microseconds. Zero for items without audio.
     #[must_use]
     pub fn duration_us(&self) -> u32 {
         match self {
@@ -63,7 +63,7 @@ impl Piece {
 }
 
 impl Numbered {
-    /// Appends its bytes.
+    /// Appends the encoded message to `out`.
     pub fn encode(&self, out: &mut BytesMut) {
         let data = self.piece.data();
         out.put_u8(match self.piece {
@@ -79,10 +79,10 @@ impl Numbered {
         out.put_slice(data);
     }
 
-    /// Takes one from the start of `read`; `None` while it is not whole.
+    /// Removes and decodes the first message in `read`. Returns `None` if it is incomplete.
     ///
     /// # Errors
-    /// It is none.
+    /// The message is too large or of an unknown kind.
     pub fn decode(read: &mut BytesMut) -> Result<Option<Self>, NumberedError> {
         let Some(mut head) = read.get(..HEAD_BYTES) else { return Ok(None) };
         let (kind, next, duration_us, len) = (head.get_u8(), head.get_u64(), head.get_u32(), head.get_u32() as usize);
@@ -118,7 +118,10 @@ mod tests {
         let sent: Vec<_> = (7..).zip(pieces).map(|(next, piece)| Numbered { next, piece }).collect();
         let (mut bytes, mut read, mut came) = (BytesMut::new(), BytesMut::new(), Vec::new());
         sent.iter().for_each(|message| message.encode(&mut bytes));
-        assert!(bytes.starts_with(b"\0\0\0\0\0\0\0\0\x07\0\0\x66\x0a\0\0\0\x03abc\x01"), "versions meet in this");
+        assert!(
+            bytes.starts_with(b"\0\0\0\0\0\0\0\0\x07\0\0\x66\x0a\0\0\0\x03abc\x01"),
+            "the wire format must not change"
+        );
         for byte in bytes {
             read.put_u8(byte);
             came.extend(Numbered::decode(&mut read).unwrap());
@@ -133,3 +136,5 @@ mod tests {
         assert_eq!(decode(&[&[9][..], &[0; 16]].concat()), Err(NumberedError::Kind(9)));
     }
 }
+
+//~ Piece>StreamItem Numbered>NumberedItem NumberedError>SenderProtocolError piece>item pieces>items came>received what_comes_byte_by_byte_is_what_was_sent>messages_round_trip_byte_by_byte what_is_none_is_refused_before_it_is_held>invalid_message_is_rejected_without_buffering

@@ -24,7 +24,7 @@ use webm::WebmSilence;
 /// Where `STREAMINFO` starts in a native FLAC header.
 const FLAC_AT_STREAMINFO: usize = 8;
 
-/// Silence that continues a log.
+/// Generates silent frames that continue a mount log.
 #[derive(Debug)]
 pub struct Silence {
     /// The log's header, until it has been returned.
@@ -60,7 +60,7 @@ impl Silence {
         Some(Self { header, frames })
     }
 
-    /// The next frames, which play for at least `least`. The header comes first.
+    /// Returns frames that play for at least `min`. The first call starts with the header.
     pub fn next(&mut self, least: Duration) -> Vec<Cut> {
         let (mut cuts, mut us) = (Vec::new(), 0);
         while us < least.as_micros() {
@@ -77,3 +77,5 @@ impl Silence {
         cuts
     }
 }
+
+//~ least>min

@@ -1,8 +1,9 @@
-//! Numbers an epoch's frames and makes them continue the stream of the epochs before.
+//! Numbers an epoch's frames and rewrites them to continue the stream of earlier epochs.
 //!
-//! Only the origin does this, so that every node holds the same bytes. Where the codec's setup is the same, the second
-//! header is left out and what counts on (Ogg's serial, page sequence, granule position, CRC; WebM's time codes) runs
-//! on from the last frame; where it is not, a new chain begins (measured: players bear it, `docs/design.md`).
+//! Only the origin splices, so that every node holds the same bytes. If the codec setup is unchanged, the new header is
+//! dropped and all counters continue from the last frame: Ogg's serial, page sequence and granule position (with a new
+//! CRC), and WebM's time codes. Otherwise a new chain begins. Measurements show that players tolerate this
+//! (`docs/architecture.md`).
 
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -16,18 +17,18 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// How an epoch joins what was before.
+/// How an epoch joins the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Joint {
-    /// Nothing was before.
+    /// The log was empty.
     First,
-    /// The logical stream goes on.
+    /// The epoch continues the same logical stream.
     Continued,
     /// A new chain begins: another codec, or another setup.
     NewChain,
 }
 
-/// Numbers an epoch's frames and splices them on. One for each epoch, at the origin.
+/// Numbers frames and splices them onto the mount log. The origin has one splicer per epoch.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Splicer {
     epoch: u64,
@@ -38,7 +39,7 @@ pub struct Splicer {
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Codec {
-    /// Each frame stands for itself: only the boundary counts.
+    /// Frames are self-contained and need no rewriting.
     Plain {
         joint: Joint,
     },
@@ -48,7 +49,7 @@ enum Codec {
 }
 
 impl Splicer {
-    /// For an epoch that follows what `log` holds.
+    /// Creates a splicer for an epoch that continues `log`.
     #[must_use]
     pub fn new(epoch: u64, content_type: &str, log: &MountLog) -> Self {
         let container = Container::of_mime(content_type);
@@ -68,13 +69,13 @@ impl Splicer {
         Self { epoch, next_seq: 0, joint: None, codec }
     }
 
-    /// Goes on under another epoch: the same source, claimed anew, with nobody else between.
+    /// Switches to a new epoch after the same source has claimed the mount again, with no other source in between.
     pub fn renew(&mut self, epoch: u64) {
         (self.epoch, self.next_seq) = (epoch, 0);
     }
 
-    /// Starts another splice within the epoch, because frames were dropped or another programme comes between. The next cuts must
-    /// begin as an epoch's do: with their headers, and at a join point. `title` is the title in force.
+    /// Starts a new splice within the epoch, after frames were dropped or another programme was inserted. As in a new
+    /// epoch, the next frames must start with their headers and a join point. `title` is the current title.
     pub fn restart(&mut self, content_type: &str, log: &MountLog, title: Option<&Title>) {
         self.codec = Self::new(self.epoch, content_type, log).codec;
         if let (Codec::Ogg(splice), Some(title)) = (&mut self.codec, title) {
@@ -89,7 +90,7 @@ impl Splicer {
         }
     }
 
-    /// The frames that a cut becomes: usually one; none for a header that is left out.
+    /// Rewrites and numbers a parsed frame. Usually returns one frame, and none for a dropped header.
     pub fn push(&mut self, cut: Cut) -> Vec<Frame> {
         let (joint, cuts) = match &mut self.codec {
             Codec::Plain { joint } => (Some(*joint), vec![cut]),
@@ -110,7 +111,8 @@ impl Splicer {
         cuts.into_iter().map(|cut| self.number(cut.kind, cut.duration_us, cut.data)).collect()
     }
 
-    /// A title as the next frame. In Ogg a chain with it follows, since players look for it nowhere else.
+    /// Returns a title frame. In Ogg this also schedules a new chain, because Ogg players read titles only from chain
+    /// headers.
     pub fn title(&mut self, title: &Title) -> Frame {
         if let Codec::Ogg(splice) = &mut self.codec {
             splice.set_title(title);
@@ -118,12 +120,12 @@ impl Splicer {
         self.title_without_chain(title)
     }
 
-    /// A title as the next frame, and nothing that a decoder would notice.
+    /// Returns a title frame without changing the audio stream.
     pub fn title_without_chain(&mut self, title: &Title) -> Frame {
         self.number(FrameKind::Title, 0, Bytes::copy_from_slice(title.encoded().as_bytes()))
     }
 
-    /// How the epoch joins what was before; `None` until its first frame or header has come.
+    /// How the epoch joins the previous one. `None` until its first frame or header has arrived.
     #[must_use]
     pub fn joint(&self) -> Option<Joint> {
         self.joint
@@ -135,3 +137,5 @@ impl Splicer {
         Frame { position, kind, duration_us, data }
     }
 }
+
+//~ Joint>SpliceKind

@@ -1,8 +1,8 @@
-//! What MP3 and ADTS share: a stream of frames that each begin with a header from which their length is known.
+//! Frame scanner for MP3 and ADTS, in which each frame starts with a header that gives its length.
 //!
-//! Out of sync, a header is believed only when the next one follows right after its frame and says the same codec,
-//! since a header's few bits are found by chance in audio and pictures too. In sync a frame is given as soon as its
-//! last byte is there.
+//! The few sync bits also occur by chance in audio and pictures. So while out of sync, the scanner accepts a header
+//! only if a matching header directly follows its frame. Once in sync, it emits each frame as soon as the last byte
+//! arrives.
 
 use std::marker::PhantomData;
 
@@ -11,71 +11,71 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
-/// Bytes that are held for more to come: the largest frame of the codecs (ADTS: 13 bits of length) and a header. What
-/// is held beyond, which would be a fault here, is let go.
+/// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. Only a bug could exceed it, and the buffer
+/// is then discarded.
 const HELD_BYTES_MAX: usize = 8191 + 16;
-/// A tag that says it is larger is taken for chance and searched for frames: 1 MiB has room for a cover picture, and
-/// is a minute of a stream.
+/// A tag that claims to be larger is treated as a chance match and searched for frames. The limit leaves room for cover
+/// art. Each MiB skipped by mistake is about a minute of a stream.
 const TAG_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// An ID3v2 tag's header, and its footer.
+/// Size of an ID3v2 tag's header, and of its footer.
 pub(crate) const TAG_HEADER_BYTES: usize = 10;
 
-/// What a frame's header says.
+/// A parsed MP3 or ADTS frame header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Header {
-    /// All that does not change within a stream; frames follow each other in sync when it is equal.
+    /// The header bits that are constant within a stream. Consecutive frames are in sync if their keys match.
     pub(crate) key: u32,
-    /// The frame's length, header included, in bytes; larger than the header.
+    /// Frame length in bytes, including the header. Always larger than the header.
     pub(crate) len: usize,
-    /// Samples of each channel; not 0.
+    /// Samples per channel. Never 0.
     pub(crate) samples: u32,
-    /// Samples a second; not 0.
+    /// Sample rate. Never 0.
     pub(crate) rate_hz: u32,
-    /// 0 for unknown.
+    /// Channel count, or 0 if unknown.
     pub(crate) channels: u8,
-    /// 0 where the header does not say.
+    /// Bit rate, or 0 if the header does not state it.
     pub(crate) kbit_per_s: u32,
 }
 
-/// What is at a place.
+/// The result of looking for a frame header at one offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Found {
     Header(Header),
-    /// What is there may become a header.
+    /// The bytes could be the start of a header.
     NeedMore,
     Nothing,
 }
 
-/// How a codec's headers look.
+/// Recognizes the frame headers of one codec.
 pub(crate) trait Codec {
-    /// The header at the start of these bytes, which may be any.
+    /// Looks for a header at the start of arbitrary bytes.
     fn header(bytes: &[u8]) -> Found;
 
-    /// Whether a frame has no audio but tells about the file that it was in.
+    /// Whether a frame holds file metadata instead of audio.
     fn is_about_file(_header: &Header, _frame: &[u8]) -> bool {
         false
     }
 }
 
-/// What to do at a place of what is held.
+/// The scanner's next action at the current offset.
 enum Step {
     Frame(Header),
-    /// So many bytes are no frame.
+    /// Skip this many bytes, which belong to no frame.
     Skip(usize),
     Wait,
 }
 
-/// Cuts a stream into frames.
+/// Splits a stream into frames.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct FrameScanner<C> {
     held: Bytes,
-    /// Bytes of a tag that are still to come.
+    /// Remaining bytes of a tag that is being skipped.
     tag_left: usize,
     in_sync: bool,
-    /// The header of the frame given last.
+    /// The header of the most recently emitted frame.
     last: Option<Header>,
     bit_rate_varies: bool,
-    /// Of the durations so far, what was too little for a microsecond: in 1/rate µs.
+    /// Rounding remainder of the durations so far, in units of 1/rate µs.
     carry: u64,
     skipped: u64,
     codec: PhantomData<C>,
@@ -107,12 +107,12 @@ impl<C: Codec> FrameScanner<C> {
         self.last.as_ref()
     }
 
-    /// The bit rate, where all frames have the same.
+    /// The bit rate, if all frames have had the same one.
     pub(crate) fn constant_kbit_per_s(&self) -> Option<u32> {
         self.last.map(|header| header.kbit_per_s).filter(|rate| *rate > 0 && !self.bit_rate_varies)
     }
 
-    /// `at_end`: nothing more will come, so nothing is waited for.
+    /// Extracts frames from the buffer. With `at_end`, does not wait for more input.
     fn scan(&mut self, at_end: bool) -> Vec<Cut> {
         let mut cuts = Vec::new();
         let held = std::mem::take(&mut self.held);
@@ -146,7 +146,7 @@ impl<C: Codec> FrameScanner<C> {
         cuts
     }
 
-    /// Passes over what is there of what is to be passed over.
+    /// Skips as much of the pending tag as is available, and returns the number of bytes skipped.
     fn pass_tag(&mut self, there: usize) -> usize {
         let passed = self.tag_left.min(there);
         self.tag_left -= passed;
@@ -167,7 +167,7 @@ impl<C: Codec> FrameScanner<C> {
             Found::Nothing => tag(rest),
         };
         match step {
-            // What would have to come for this to be a frame will not.
+            // The stream has ended, so this frame will never be complete.
             Step::Wait if at_end => self.lose(1),
             Step::Skip(1) => self.lose(1),
             step => step,
@@ -179,12 +179,12 @@ impl<C: Codec> FrameScanner<C> {
         Step::Skip(bytes)
     }
 
-    /// Whether a header that was come upon out of sync is one: the next one says.
+    /// Checks a header found while out of sync against the header that follows its frame.
     fn confirm(&self, header: Header, rest: &[u8], at_end: bool) -> Step {
         let Some(after) = rest.get(header.len..) else { return Step::Wait };
         match C::header(after) {
             Found::Header(next) if next.key == header.key => Step::Frame(header),
-            // The last frame of all has none after it.
+            // No header follows the stream's last frame.
             Found::NeedMore if at_end && self.last.is_none_or(|last| last.key == header.key) => Step::Frame(header),
             Found::NeedMore if !at_end => Step::Wait,
             _ => Step::Skip(1),
@@ -204,7 +204,7 @@ impl<C: Codec> FrameScanner<C> {
     }
 }
 
-/// An ID3v2 tag, else one byte of anything. (ID3v1 and APE tags are passed over as anything.)
+/// Skips an ID3v2 tag, or else one byte. ID3v1 and APE tags are skipped bytewise as garbage.
 fn tag(rest: &[u8]) -> Step {
     const START: &[u8] = b"ID3";
     let known = rest.len().min(START.len());
@@ -215,7 +215,7 @@ fn tag(rest: &[u8]) -> Step {
     Step::Skip(tag_bytes(header).unwrap_or(1))
 }
 
-/// How long the ID3v2 tag is that begins so, if it is one.
+/// Returns the total length of the ID3v2 tag with this header, or `None` if the header is invalid.
 pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
     let [b'I', b'D', b'3', version, revision, flags, size @ ..] = header else { return None };
     if !(2..=4).contains(version) || *revision == 0xff || flags & 0x0f != 0 || size.iter().any(|byte| byte & 0x80 != 0)
@@ -227,7 +227,7 @@ pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
     Some(TAG_HEADER_BYTES + size + footer).filter(|bytes| *bytes <= TAG_BYTES_MAX)
 }
 
-/// `stereo`, for [`Header::channels`].
+/// Formats [`Header::channels`] with a leading space, such as `" stereo"`.
 pub(crate) fn channels_name(channels: u8) -> String {
     match channels {
         0 => String::new(),
@@ -236,3 +236,5 @@ pub(crate) fn channels_name(channels: u8) -> String {
         n => format!(" {n} channels"),
     }
 }
+
+//~ Found>HeaderMatch is_about_file>is_file_metadata pass_tag>skip_pending there>available passed>count lose>lose_sync

@@ -1,8 +1,8 @@
-//! Stream names and comments as they come from people.
+//! Cleans up user-supplied stream names and comments.
 
 use autoradio_text::sanitize::is_unsafe;
 
-/// On one line: control and bidirectional characters become spaces, and runs of spaces become one.
+/// Replaces control and bidirectional characters with spaces, and collapses runs of whitespace.
 pub(crate) fn on_one_line(text: &str) -> String {
     let words = text.split(|c: char| is_unsafe(c) || c.is_whitespace()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join(" ")

@@ -1,12 +1,13 @@
-//! A stream's sound without its container: what a decoder is set up with, and its packets.
+//! Container-independent audio: decoder parameters and packets.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The unit of time of packets. Every usual sample rate divides it, and so does MPEG's 90 kHz: nothing is ever rounded.
+/// Packet times are measured in flicks. All common sample rates and MPEG's 90 kHz divide this number, so nothing is
+/// rounded.
 pub const FLICKS_PER_S: u64 = 705_600_000;
 
-/// The codecs that can be put into another container.
+/// The codecs that can be remuxed into another container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AudioCodec {
     /// MPEG audio.
@@ -22,7 +23,7 @@ pub enum AudioCodec {
 }
 
 impl AudioCodec {
-    /// The MIME type of its packets one after the other, where that is a stream.
+    /// The MIME type of the concatenated packets, for codecs that need no container.
     #[must_use]
     pub fn packed_type(self) -> Option<&'static str> {
         match self {
@@ -33,21 +34,21 @@ impl AudioCodec {
     }
 }
 
-/// What a decoder is set up with: equal where it can go on.
+/// A decoder's parameters. A decoder can continue across streams whose tracks are equal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Track {
-    /// The codec.
+    /// The codec of the track's packets.
     pub codec: AudioCodec,
-    /// Samples a second; not 0.
+    /// Sample rate. Never 0.
     pub rate_hz: u32,
-    /// 0 for unknown.
+    /// Channel count, or 0 if unknown.
     pub channels: u8,
-    /// `AudioSpecificConfig`, `OpusHead`, `STREAMINFO`, or Vorbis' headers in Xiph's lacing; without what differs from song to song.
+    /// `AudioSpecificConfig`, `OpusHead`, `STREAMINFO` or Xiph-laced Vorbis headers, with per-song fields cleared.
     pub config: Bytes,
 }
 
 impl Track {
-    /// Its codec as RFC 6381 names it.
+    /// The codec's name as defined by RFC 6381.
     #[must_use]
     pub fn codec_name(&self) -> String {
         match self.codec {
@@ -59,26 +60,26 @@ impl Track {
         }
     }
 
-    /// How long a packet of it plays, in flicks.
+    /// Returns a packet's play time in flicks.
     pub(crate) fn flicks(&self, packet: &Packet) -> u64 {
         u64::from(packet.samples) * FLICKS_PER_S / u64::from(self.rate_hz)
     }
 
-    /// How long packets of it play, in flicks.
+    /// Returns the total play time of packets in flicks.
     pub(crate) fn duration_flicks(&self, packets: &[Packet]) -> u64 {
         packets.iter().map(|packet| self.flicks(packet)).sum()
     }
 }
 
-/// What a decoder takes at once. Those of MP3 and AAC have their headers.
+/// One unit of decoder input. MP3 and AAC packets include their frame headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Packet {
     pub(crate) data: Bytes,
-    /// Of each channel.
+    /// Samples per channel.
     pub(crate) samples: u32,
 }
 
-/// A time in flicks, in units of which a second has so many.
+/// Converts flicks to a time base with `per_s` ticks per second.
 pub(crate) fn rescale(flicks: u64, per_s: u32) -> u64 {
     u64::try_from(u128::from(flicks) * u128::from(per_s) / u128::from(FLICKS_PER_S)).unwrap_or(u64::MAX)
 }

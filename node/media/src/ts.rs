@@ -1,30 +1,30 @@
-//! The sound in a segment of HLS: whole frames, or in an MPEG transport stream (ISO/IEC 13818-1), of which as much is read as a
-//! radio's needs: one programme, and its first stream of AAC in ADTS or of MPEG audio.
+//! Extracts the audio from HLS segments, which are packed audio or MPEG transport streams (ISO/IEC 13818-1). Only what
+//! radio needs is parsed: one programme, and its first ADTS AAC or MPEG audio stream.
 
 use bytes::{Bytes, BytesMut};
 
-/// Packets have so many bytes, each with `SYNC` first.
+/// Size of a transport stream packet. Each packet starts with `SYNC`.
 pub(crate) const PACKET_BYTES: usize = 188;
 pub(crate) const SYNC: u8 = 0x47;
 const PID_OF_PROGRAMMES: u16 = 0;
-/// MPEG-1 and MPEG-2 audio, AAC in ADTS.
+/// The stream types of MPEG-1 audio, MPEG-2 audio and ADTS AAC.
 const SOUND_TYPES: [u8; 3] = [0x03, 0x04, 0x0f];
-/// Bytes of a section before what it lists: identifier, length, number, version, places.
+/// Size of a table section's header: table id, length, id extension, version and section numbers.
 const SECTION_HEAD_BYTES: usize = 8;
 const CRC_BYTES: usize = 4;
-/// Bytes of a packet of sound before its own header's length.
+/// Size of the fixed part of a PES header. Its last byte is the length of the rest.
 const PES_HEAD_BYTES: usize = 9;
 
-/// Gives the sound of segments, one after the other.
+/// Extracts the audio from consecutive HLS segments.
 #[derive(Debug, Default)]
 pub struct SegmentReader {
-    /// Bytes of a packet that is not whole; of a segment of frames none.
+    /// An incomplete transport stream packet. Unused for packed audio.
     held: BytesMut,
     /// Whether the segment is a transport stream; `None` before its first byte.
     is_ts: Option<bool>,
-    /// Where the programme is described.
+    /// The PID of the programme map table.
     programme: Option<u16>,
-    /// Where its sound is.
+    /// The PID of the audio stream.
     sound: Option<u16>,
 }
 
@@ -38,7 +38,7 @@ fn length(bytes: &[u8], at: usize) -> Option<usize> {
     Some(usize::from(u16::from_be_bytes([high & 0x0f, low])))
 }
 
-/// What a section lists, which begins in this payload and is whole in it.
+/// Returns the body of the table section in `payload`. The section must start and end in this payload.
 fn section(payload: &[u8]) -> Option<&[u8]> {
     let section = payload.get(1 + usize::from(*payload.first()?)..)?;
     let end = 3 + length(section, 1)?;
@@ -46,13 +46,13 @@ fn section(payload: &[u8]) -> Option<&[u8]> {
 }
 
 impl SegmentReader {
-    /// Another segment begins.
+    /// Resets the reader for the start of a new segment.
     pub fn begin(&mut self) {
         self.held.clear();
         self.is_ts = None;
     }
 
-    /// Takes the next bytes of the segment; gives the sound in them.
+    /// Parses the segment's next bytes and returns the audio in them.
     pub fn push(&mut self, bytes: &Bytes) -> Bytes {
         let Some(first) = bytes.first() else { return Bytes::new() };
         if !*self.is_ts.get_or_insert(*first == SYNC) {
@@ -71,14 +71,14 @@ impl SegmentReader {
         sound.freeze()
     }
 
-    /// The sound of a packet; `None` where it has none.
+    /// Returns a packet's audio payload, or `None` if it has none.
     fn packet<'a>(&mut self, packet: &'a [u8]) -> Option<&'a [u8]> {
         let (begins, own, control) = (packet.get(1)? & 0x40 != 0, pid(packet, 1)?, *packet.get(3)?);
         let has_payload = control & 0x10 != 0;
         let adaptation = if control & 0x20 == 0 { 0 } else { 1 + usize::from(*packet.get(4)?) };
         let payload = packet.get(4 + adaptation..).filter(|_| has_payload)?;
         if begins && own == PID_OF_PROGRAMMES {
-            // Number 0 is no programme but the network's own.
+            // Programme number 0 refers to the network information table.
             let mut entries = section(payload)?.chunks_exact(4);
             self.programme = pid(entries.find(|entry| !entry.starts_with(&[0, 0]))?, 2);
         } else if begins && Some(own) == self.programme {
@@ -95,7 +95,7 @@ impl SegmentReader {
     }
 }
 
-/// Where the first sound is in a programme's streams.
+/// Returns the PID of the first supported audio stream in a programme map table.
 fn sound_of(listed: &[u8]) -> Option<u16> {
     let mut rest = listed.get(4 + length(listed, 2)?..)?;
     loop {
@@ -113,7 +113,7 @@ mod tests {
 
     use super::*;
 
-    /// A packet, filled up before its payload as the standard has it.
+    /// Builds a packet, padded with an adaptation field as the standard requires.
     fn packet(pid: u16, begins: bool, payload: &[u8]) -> Vec<u8> {
         let [high, low] = pid.to_be_bytes();
         let fill = PACKET_BYTES - 4 - payload.len();
@@ -185,3 +185,5 @@ mod tests {
         }
     }
 }
+
+//~ PID_OF_PROGRAMMES>PAT_PID SOUND_TYPES>AUDIO_STREAM_TYPES held>buffer programme>pmt_pid sound#0>audio_pid sound#1>audio sound_of>find_audio_pid own>packet_pid the_sound_of_a_programme>audio_is_extracted_from_a_transport_stream frames_pass_as_they_are>packed_audio_passes_unchanged

@@ -1,9 +1,9 @@
-//! WebM and Matroska (RFC 9559) as live streams: the header, then clusters of ours.
+//! Splits live WebM and Matroska (RFC 9559) into a header and short, rebuilt clusters.
 //!
-//! An encoder's cluster may last five seconds, and its size may be unknown until it ends. So the blocks are taken out
-//! of it as they come and put into clusters of about 100 ms, each whole and with a time code of its own: what is cut
-//! out then stands for itself. Segments and clusters are entered whatever size they say, since what may stand in them
-//! is told apart by its identifier alone; what speaks of places in a file (SeekHead, Cues) is left out.
+//! An encoder's cluster may last five seconds, and its size may be unknown until it ends. The parser therefore repacks
+//! blocks as they arrive into self-contained clusters of about 100 ms, each with its own time code. It ignores the
+//! stated sizes of segments and clusters, because their children can be recognized by id alone. Elements that refer to
+//! file offsets (SeekHead, Cues) are dropped.
 
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -27,30 +27,30 @@ use cutter::Cutter;
 use ebml::{Element, Head, id};
 use header::Header;
 
-/// Each part of a header: a Vorbis setup has some KiB, a font or a picture is no part of it.
+/// Limit on each header element. A Vorbis setup takes a few KiB, and fonts and pictures are stored elsewhere.
 const HEADER_BYTES_MAX: u64 = 1024 * 1024;
-/// A block with video in the stream: a key frame of 4K at the highest quality that is sent live.
+/// Limit on a block if the stream has video. Enough for a 4K key frame at the highest live quality.
 const BLOCK_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// A block where there is only audio: more than a second of eight channels of PCM. A size that is wrong holds a
-/// stream up for so many bytes.
+/// Limit on a block in an audio-only stream: over a second of eight-channel PCM. A corrupt size stalls the stream for
+/// at most this many bytes.
 const AUDIO_BLOCK_BYTES_MAX: u64 = 1024 * 1024;
-/// An element that is passed over (Tags with a picture, Attachments, Cues of a long file); beyond it the size is wrong.
+/// Limit on a skipped element (Tags with a picture, Attachments, Cues of a long file). A larger size counts as corrupt.
 const PASSED_BYTES_MAX: u64 = 16 * 1024 * 1024;
-/// Time codes beyond this are none: half a billion years of milliseconds cannot overflow when added to.
+/// Larger time codes are rejected, so that adding to a time code cannot overflow.
 const TIME_MAX: u64 = i64::MAX as u64 / 4;
 
-/// Cuts WebM into a header and small clusters.
+/// Splits WebM into a header and small clusters.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct WebmParser {
-    /// The start of an element that is not yet whole.
+    /// The start of an incomplete element.
     held: BytesMut,
-    /// Bytes still to come of an element that is passed over.
+    /// Remaining bytes of an element that is being skipped.
     passing: u64,
-    /// Looking for the next cluster or header, after garbage.
+    /// Whether the parser is searching for the next cluster or header after garbage.
     lost: bool,
-    /// A header of which not all has come.
+    /// A partly received header.
     header: Option<Header>,
-    /// Once a header has come.
+    /// Set once a complete header has been received.
     cutter: Option<Cutter>,
     /// The time code of the source's cluster.
     cluster_time: Option<i64>,
@@ -81,7 +81,7 @@ impl WebmParser {
         self.skipped
     }
 
-    /// Takes what stands first; whether there may be more.
+    /// Consumes the next element. Returns whether more progress may be possible.
     fn step(&mut self, cuts: &mut Vec<Cut>) -> bool {
         if self.passing > 0 {
             let len = self.held.len().min(usize::try_from(self.passing).unwrap_or(usize::MAX));
@@ -119,13 +119,13 @@ impl WebmParser {
                 let max = if video { BLOCK_BYTES_MAX } else { AUDIO_BLOCK_BYTES_MAX };
                 return self.whole(element, max, cuts);
             }
-            // RFC 9559 has no others in these places.
+            // RFC 9559 allows no other elements here.
             _ => return self.lose(),
         }
         true
     }
 
-    /// Takes an element that is needed as a whole, once it is there.
+    /// Consumes an element that must be parsed whole, once it is fully buffered.
     fn whole(&mut self, element: Element, size_max: u64, cuts: &mut Vec<Cut>) -> bool {
         let Some(size) = element.size.filter(|&size| size <= size_max) else { return self.lose() };
         let len = element.header_len + size as usize;
@@ -155,7 +155,7 @@ impl WebmParser {
         true
     }
 
-    /// A new stream begins, perhaps within the same connection.
+    /// Starts a new stream, possibly in the middle of a connection.
     fn begin_header(&mut self, whole: &[u8], cuts: &mut Vec<Cut>) -> bool {
         let Some(header) = Header::new(whole) else { return false };
         cuts.extend(self.cutter.take().and_then(|mut cutter| cutter.flush(None)));
@@ -164,14 +164,14 @@ impl WebmParser {
         true
     }
 
-    /// A header is complete when the first cluster comes: Info may be behind Tracks.
+    /// Emits the pending header. This waits for the first cluster, because Info may follow Tracks.
     fn emit_header(&mut self, cuts: &mut Vec<Cut>) {
         let Some((data, setup)) = self.header.take().and_then(|header| header.finish()) else { return };
         self.cutter = Some(Cutter::new(setup));
         cuts.push(Cut { kind: FrameKind::Header, duration_us: 0, data: data.into() });
     }
 
-    /// Takes a block; not where no header, no time code or no such track has come.
+    /// Adds a block. Returns false if the header or time code is missing, or the track is unknown.
     fn block(&mut self, whole: &[u8], element: Element, cuts: &mut Vec<Cut>) -> bool {
         let (Some(cutter), Some(time)) = (&mut self.cutter, self.cluster_time) else { return false };
         let Some(block) = Block::parse(whole, element, time) else { return false };
@@ -182,7 +182,7 @@ impl WebmParser {
         true
     }
 
-    /// Passes an element over that listeners do not need.
+    /// Skips an element that listeners do not need.
     fn pass(&mut self, element: Element) -> bool {
         let Some(size) = element.size.filter(|&size| size <= PASSED_BYTES_MAX) else { return self.lose() };
         self.held.advance(element.header_len);
@@ -190,7 +190,7 @@ impl WebmParser {
         true
     }
 
-    /// No element stands here.
+    /// Starts resynchronizing, because no valid element starts here.
     fn lose(&mut self) -> bool {
         self.lost = true;
         self.cluster_time = None;
@@ -198,7 +198,7 @@ impl WebmParser {
         true
     }
 
-    /// Goes to where a cluster or a header may start.
+    /// Skips to the next possible cluster or header.
     fn find(&mut self) -> bool {
         let starts = [id::CLUSTER.to_be_bytes(), id::EBML.to_be_bytes()];
         match self.held.windows(4).position(|window| starts.iter().any(|start| window == start)) {
@@ -206,7 +206,7 @@ impl WebmParser {
                 self.skip(at);
                 self.lost = false;
             }
-            // The last three may be the start of one.
+            // Keep the last three bytes, which may be the start of an id.
             None => self.skip(self.held.len().saturating_sub(3)),
         }
         !self.lost
@@ -218,7 +218,7 @@ impl WebmParser {
     }
 }
 
-/// The blocks of one of our clusters, whole.
+/// Returns the block elements of a rebuilt cluster.
 pub(crate) fn blocks(cluster: &[u8]) -> Vec<&[u8]> {
     let children = ebml::children(cluster.get(cluster::CLUSTER_HEAD..).unwrap_or(&[]));
     children
@@ -226,3 +226,5 @@ pub(crate) fn blocks(cluster: &[u8]) -> Vec<&[u8]> {
         .map(|child| child.whole)
         .collect()
 }
+
+//~ PASSED_BYTES_MAX>SKIPPED_BYTES_MAX pass>skip_element lose>lose_sync find>resync taken>is_accepted

@@ -1,7 +1,7 @@
-//! Makes a WebM stream go on in another's place: by the time codes of its clusters.
+//! Splices WebM streams by rewriting the time codes of their clusters.
 //!
-//! They run on behind a new header too. A segment may start at any time (a listener that joins late gets nothing
-//! else), and players that pass the second header over, as ffmpeg and mpv do, would see time go back.
+//! Time codes continue even after a new header. A segment may start at any time, as it does for every late listener.
+//! Players that skip the second header, such as ffmpeg and mpv, would otherwise see time go backwards.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,19 +14,19 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Leaves a header out whose tracks are those in force; lets the time codes run on from the last cluster.
+/// Drops headers whose tracks are unchanged, and continues time codes from the last cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WebmSplice {
-    /// Nothing was before.
+    /// Whether the log was empty when the epoch began.
     first: bool,
     joint: Option<Joint>,
-    /// What the header in force says.
+    /// The setup from the current header.
     chain: Option<Setup>,
-    /// Where the last cluster ends, in units of the time codes.
+    /// The end time of the last cluster, in ticks.
     end: Option<i64>,
     /// Added to each time code.
     offset: i64,
-    /// A stream has begun of which no cluster has come.
+    /// Whether a header has arrived but none of its clusters yet.
     begins: bool,
 }
 
@@ -72,7 +72,7 @@ impl WebmSplice {
         let time = time.saturating_add(self.offset).max(0);
         if let Some(setup) = &self.chain {
             let end = end(time, &cut.data, cut.duration_us, setup);
-            // Of clusters that overlap (video before audio) the later end counts.
+            // Clusters may overlap when video runs ahead of audio, so keep the later end.
             self.end = Some(self.end.map_or(end, |before| before.max(end)));
         }
         if self.offset == 0 {
@@ -82,8 +82,8 @@ impl WebmSplice {
     }
 }
 
-/// Where the last cluster of a log ends, in the units of the chain in force. It may be one of the chain before, where
-/// of the newest one only the header has come.
+/// Returns the end of the log's last cluster, in ticks of the current chain. That cluster belongs to the previous chain
+/// if the current one has only a header so far.
 fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
     let mut audio = log.frames().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue));
     let last = audio.next()?;
@@ -92,7 +92,7 @@ fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
     Some(chain.ticks_of(end(time, &last.data, last.duration_us, &setup), &setup))
 }
 
-/// Where a cluster ends: after what it plays, and after its latest block at any rate.
+/// Returns a cluster's end time: its time plus its duration, but at least one tick after its latest block.
 fn end(time: i64, data: &[u8], duration_us: u32, setup: &Setup) -> i64 {
     let ticks = setup.ticks(duration_us.into()).max(cluster::reach(data).1 + 1);
     time.saturating_add(ticks)

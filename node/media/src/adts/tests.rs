@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// A frame of AAC-LC, 44100 Hz, stereo; its audio has no sync word.
+/// Builds an AAC-LC frame, 44100 Hz stereo, whose payload contains no sync word.
 fn frame(len: usize, fill: u8) -> Vec<u8> {
     with(len, fill, 4, 2, 0, true)
 }
@@ -44,15 +44,15 @@ fn headers_say_length_rate_and_blocks() {
     let (cuts, parser) = run(&[&four, &four]);
     assert_eq!(cuts[1].duration_us, 85_333);
     assert_eq!(parser.describe(), "aac 48000 Hz 8 channels");
-    assert!(run(&[&with(9, 0, 3, 1, 0, false).repeat(2)]).0.is_empty(), "nothing but a header with its checksum");
-    assert!(run(&[&with(20, 0, 13, 1, 0, true).repeat(2)]).0.is_empty(), "a reserved rate");
+    assert!(run(&[&with(9, 0, 3, 1, 0, false).repeat(2)]).0.is_empty(), "a frame without a payload is rejected");
+    assert!(run(&[&with(20, 0, 13, 1, 0, true).repeat(2)]).0.is_empty(), "a reserved sample rate is rejected");
 }
 
 #[test]
 fn a_frame_comes_with_its_last_byte() {
     let mut parser = AdtsParser::default();
     let (first, second) = (frame(300, 1), frame(350, 2));
-    assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "not before the next header confirms it");
+    assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "the first frame waits for the next header");
     let (start, last) = second.split_at(349);
     assert_eq!(data(&parser.push(&Bytes::copy_from_slice(start))), first);
     assert_eq!(data(&parser.push(&Bytes::copy_from_slice(last))), second);
@@ -87,3 +87,5 @@ proptest! {
         prop_assert_eq!(whole_parser.skipped_bytes() as usize + data(&whole).len(), stream.len());
     }
 }
+
+//~ with>frame_with pieces>chunks piece>chunk headers_say_length_rate_and_blocks>header_gives_length_rate_and_block_count a_frame_comes_with_its_last_byte>frame_is_emitted_when_its_last_byte_arrives half_a_frame_is_never_given>partial_frame_is_never_emitted

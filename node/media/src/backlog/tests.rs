@@ -1,4 +1,4 @@
-//! What is kept, and that a stream which goes on at any frame is the same stream.
+//! Tests what the backlog retains, and that resuming at any frame yields the same stream.
 
 use proptest::prelude::*;
 
@@ -25,10 +25,10 @@ fn it_goes_on_where_the_log_ends_and_not_where_a_dead_node_said() {
     (0..10).for_each(|n| backlog.push(cut(FrameKind::Join, n)));
     backlog.acknowledge(108);
     assert_eq!(seconds(&backlog), [8, 2, 0]);
-    assert_eq!(backlog.resume(None).1, 108, "where no log knows of it");
+    assert_eq!(backlog.resume(None).1, 108, "the node does not know the sender");
     assert_eq!((backlog.resume(Some(105)).1, seconds(&backlog)), (105, [5, 5, 0]));
     assert_eq!(backlog.get(105), Some(Numbered { next: 106, piece: cut(FrameKind::Join, 5) }));
-    assert_eq!(backlog.resume(Some(3)).1, 100, "the log has the stream before");
+    assert_eq!(backlog.resume(Some(3)).1, 100, "the log ends before the backlog starts");
     assert_eq!(backlog.resume(Some(u64::MAX)).1, 110);
 }
 
@@ -55,7 +55,7 @@ fn what_does_not_play_is_bounded_too() {
     assert!(backlog.pieces.len() < 192, "{}", backlog.pieces.len());
 }
 
-/// What listeners get, where a new origin begins before each of these pieces.
+/// Returns the bytes that listeners receive if a new origin takes over before each item number in `origins`.
 fn heard(content_type: &str, pieces: &[Piece], origins: impl Iterator<Item = u64>) -> Vec<u8> {
     let (mut backlog, mut log) = (Backlog::new(0), MountLog::new(LogLimits::default()));
     pieces.iter().for_each(|piece| backlog.push(piece.clone()));
@@ -76,7 +76,7 @@ fn heard(content_type: &str, pieces: &[Piece], origins: impl Iterator<Item = u64
     log.frames().filter(|frame| frame.kind != FrameKind::Title).flat_map(|frame| frame.data.to_vec()).collect()
 }
 
-/// Streams whose frames the splicer writes anew, with titles from within and from outside.
+/// Builds streams whose frames the splicer rewrites, with both in-band and external titles.
 fn streams() -> [(&'static str, Vec<Piece>); 3] {
     let pieces = |content_type, bytes: Vec<u8>| {
         let mut parser = Parser::new(content_type);
@@ -85,7 +85,7 @@ fn streams() -> [(&'static str, Vec<Piece>); 3] {
     let song = |serial, title: &str| {
         [vec![Piece::Title(title.into())], pieces("audio/ogg", opus(serial, title, 6).into())].concat()
     };
-    // Its first page is cut in two.
+    // The splicer splits this song's first audio page in two.
     let long = [&opus(27, "c", 0)[..], &page(0, 48_000, 27, 2, &[OPUS_20_MS; 50])].concat();
     let mut ogg = [song(7, "a"), song(17, "b"), vec![Piece::Title("c".into())], pieces("audio/ogg", long)].concat();
     ogg.insert(4, Piece::Title("from outside".into()));
@@ -99,14 +99,14 @@ fn listeners_get_the_same_bytes_wherever_the_origin_dies() {
         let whole = heard(content_type, &pieces, 0..0);
         assert!(pieces.len() > 10 && whole.len() > 150, "{content_type}");
         for at in 1..pieces.len() as u64 {
-            assert!(heard(content_type, &pieces, at..at + 1) == whole, "{content_type} before piece {at}");
+            assert!(heard(content_type, &pieces, at..at + 1) == whole, "{content_type} before item {at}");
         }
-        assert!(heard(content_type, &pieces, 1..pieces.len() as u64) == whole, "{content_type} before each piece");
+        assert!(heard(content_type, &pieces, 1..pieces.len() as u64) == whole, "{content_type} before each item");
     }
 }
 
 proptest! {
-    /// A node takes a sender's frames as they are: no parser of its own stands before the splicer.
+    /// A node passes a sender's frames to the splicer without parsing them first.
     #[test]
     fn damaged_frames_make_no_panic(
         which in 0..3usize,
@@ -129,3 +129,5 @@ proptest! {
         heard(content_type, &pieces, origin..origin + 1);
     }
 }
+
+//~ heard>listener_bytes again>preamble it_goes_on_where_the_log_ends_and_not_where_a_dead_node_said>resumes_at_the_log_end_despite_a_later_acknowledgement after_more_than_half_a_minute_it_goes_on_where_a_listener_can_with_what_is_in_force>after_overflow_resumes_at_a_join_point_with_title_and_headers what_does_not_play_is_bounded_too>frames_without_duration_are_bounded_by_size damaged_frames_make_no_panic>damaged_frames_never_panic

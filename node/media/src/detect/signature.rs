@@ -1,24 +1,24 @@
-//! What the first bytes of a stream say of it.
+//! Recognizes a stream's format from its magic bytes.
 
 use super::Unplayable;
 use crate::{Container, flac, ts};
 
-/// The longest mark ends there.
+/// Bytes needed to match the longest magic number.
 const MARK_BYTES: usize = 8;
 
-/// What a stream is by its beginning.
+/// The format that a stream's first bytes indicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Signature {
-    /// A container that is cut here.
+    /// A container that has a parser.
     Known(Container),
-    /// One that is not, and in which players find their way from any byte on; with its MIME type.
+    /// The MIME type of a container that has no parser, but that players can join at any byte.
     Passes(&'static str),
     Refused(Unplayable),
-    /// Only frames can tell.
+    /// No magic number matched, so the parsers must decide.
     None,
 }
 
-/// The signature; `None` while more has to come.
+/// Returns the stream's signature, or `None` if more bytes are needed.
 pub(super) fn signature(start: &[u8]) -> Option<Signature> {
     let file = |name: &str| Signature::Refused(Unplayable::FileFormat(name.into()));
     Some(match start.get(..MARK_BYTES)? {
@@ -31,7 +31,7 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
         [0x30, 0x26, 0xb2, 0x75, ..] => file("Windows Media"),
         [.., b'f', b't', b'y', b'p'] => file("MP4"),
         [b'N', b'S', b'V', ..] => Signature::Passes("video/nsv"),
-        // Its sync word, and a version that there is.
+        // The AC-3 sync word, followed by a valid bitstream version.
         [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passes("audio/ac3"),
         [ts::SYNC, ..] if [*start.get(ts::PACKET_BYTES)?, *start.get(2 * ts::PACKET_BYTES)?] == [ts::SYNC; 2] => {
             Signature::Passes("video/mp2t")
@@ -40,9 +40,11 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
     })
 }
 
-/// Whether a stream that begins so, as far as it has come, may be one that is cut or refused here.
+/// Whether the bytes received so far could start a format that is parsed or rejected.
 pub(super) fn may_be_known(start: &[u8]) -> bool {
     const MARKS: [&[u8]; 6] = [b"OggS", b"\x1a\x45\xdf\xa3", flac::MAGIC, b"ID3", b"RIFF", b"\0\0\0"];
     let begins = |with: &&[u8]| start.iter().zip(with.iter()).all(|(one, other)| one == other);
     matches!(start, [0xff] | [0xff, 0xe0..=0xff, ..]) || MARKS.iter().any(begins)
 }
+
+//~ MARK_BYTES>MAGIC_BYTES Passes>Passthrough MARKS>MAGIC_NUMBERS

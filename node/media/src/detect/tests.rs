@@ -20,7 +20,7 @@ fn webm() -> Vec<u8> {
     [testing::header(&[&track]), testing::audio_clusters(0, 3)].concat()
 }
 
-/// What is detected, and all frames' bytes, where the source sends so many bytes at a time.
+/// Feeds the stream in chunks of `chunk` bytes. Returns the detected type and the bytes of all frames.
 fn detect(announced: &str, stream: &[u8], piece: usize) -> (String, Vec<u8>) {
     let mut detector = Detector::new(announced);
     let mut pieces = stream.chunks(piece).map(Bytes::copy_from_slice);
@@ -31,7 +31,7 @@ fn detect(announced: &str, stream: &[u8], piece: usize) -> (String, Vec<u8>) {
     (found.content_type, cuts.iter().flat_map(|cut| cut.data.to_vec()).collect())
 }
 
-/// Such sources were on air, and heard by nobody.
+/// Without detection, a source with a wrong type goes on air but listeners receive nothing.
 #[test]
 fn what_comes_is_what_counts() {
     let ogg = opus(7, "Song", 30).to_vec();
@@ -68,7 +68,7 @@ fn what_comes_is_what_counts() {
 #[test]
 fn what_is_strange_passes_as_it_is() {
     let noise: Vec<u8> = (0..200_000_u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 25) as u8).collect();
-    // At once: who sends little is heard, too.
+    // The first byte passes at once, so that low-rate sources are not delayed.
     assert!(Detector::new("application/x-own").push(&Bytes::from_static(b"a")).is_some());
     let (found, frames) = detect("application/x-own", &noise, 1_000);
     assert_eq!((found.as_str(), frames.len()), ("application/x-own", noise.len()));
@@ -78,7 +78,7 @@ fn what_is_strange_passes_as_it_is() {
         let video = [&start[..], &mp3()].concat();
         assert_eq!(detect("video/mpeg", &video, 1_400), ("video/mpeg".into(), video));
     }
-    // A cover picture before the first frame is not strange.
+    // Cover art before the first frame does not count as unrecognized data.
     let size = 500_000_u32;
     let tag = [&b"ID3\x04\0\0"[..], &[0, (size >> 14) as u8 & 127, (size >> 7) as u8 & 127, size as u8 & 127]].concat();
     let tagged = [tag, vec![0; size as usize], mp3()].concat();
@@ -111,3 +111,5 @@ proptest! {
         prop_assert!(!found.content_type.is_empty());
     }
 }
+
+//~ piece>chunk pieces>chunks what_comes_is_what_counts>content_overrides_the_announced_type what_is_strange_passes_as_it_is>unknown_formats_pass_through what_nobody_could_play_is_said_to_be_so>unplayable_streams_are_reported any_bytes_are_something>any_input_gets_a_content_type

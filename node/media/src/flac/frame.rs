@@ -1,4 +1,4 @@
-//! FLAC's frames (RFC 9639 §9): their headers and checksums.
+//! FLAC frame headers and checksums (RFC 9639 §9).
 
 use bytes::Bytes;
 use crc::{CRC_8_SMBUS, CRC_16_UMTS, Crc};
@@ -6,25 +6,25 @@ use crc::{CRC_8_SMBUS, CRC_16_UMTS, Crc};
 pub(crate) static CRC_8: Crc<u8> = Crc::<u8>::new(&CRC_8_SMBUS);
 pub(crate) static CRC_16: Crc<u16> = Crc::<u16>::new(&CRC_16_UMTS);
 
-/// The longest header.
+/// Size of the longest possible frame header.
 pub(super) const HEADER_BYTES_MAX: usize = 16;
-/// Where a frame's number starts.
+/// Offset of the frame number in the header.
 const AT_NUMBER: usize = 4;
 
-/// What a frame's header says.
+/// A parsed FLAC frame header.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FrameHeader {
     pub(super) samples: u32,
-    /// That of the frame, or of its first sample where block sizes vary.
+    /// The frame number, or the number of the first sample if the block size is variable.
     pub(super) number: u64,
     counts_samples: bool,
     number_end: usize,
-    /// With its checksum.
+    /// Header size in bytes, including its checksum.
     pub(super) len: usize,
 }
 
 impl FrameHeader {
-    /// The header at the start of these bytes, if one is there whole.
+    /// Parses the header at the start of `data`. Returns `None` if it is invalid or incomplete.
     pub(super) fn parse(data: &[u8]) -> Option<Self> {
         let [0xff, sync @ (0xf8 | 0xf9), codes, _, first, ..] = *data else { return None };
         // The number is coded as in UTF-8.
@@ -55,12 +55,12 @@ impl FrameHeader {
         })
     }
 
-    /// By how much the next frame's number is larger.
+    /// The difference between this frame's number and the next frame's.
     pub(super) fn step(self) -> u64 {
         if self.counts_samples { self.samples.into() } else { 1 }
     }
 
-    /// Its frame under another number.
+    /// Returns a copy of the frame with a new number and updated checksums.
     pub(super) fn renumber(self, frame: &Bytes, number: u64) -> Option<Bytes> {
         let number = number % (1 << if self.counts_samples { 36 } else { 31 });
         let mut out = frame.get(..AT_NUMBER)?.to_vec();
@@ -76,7 +76,7 @@ impl FrameHeader {
     }
 }
 
-/// A frame's sound: what stays the same under any number.
+/// Returns a frame's audio data, which renumbering does not change.
 pub(crate) fn subframes(frame: &Bytes) -> Option<Bytes> {
     let (start, end) = (FrameHeader::parse(frame)?.len, frame.len().checked_sub(size_of::<u16>())?);
     (start <= end).then(|| frame.slice(start..end))

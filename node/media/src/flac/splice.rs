@@ -1,4 +1,4 @@
-//! Makes an epoch's FLAC frames run on from those before: one header, and numbers in a row.
+//! Splices FLAC epochs into one stream with a single header and consecutive frame numbers.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -10,13 +10,13 @@ use crate::{Cut, FrameKind, Joint, MountLog};
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FlacSplice {
     joint: Joint,
-    /// The header that listeners have.
+    /// The header that listeners have already received.
     header: Option<Bytes>,
     next_number: u64,
 }
 
 impl FlacSplice {
-    /// For an epoch after what the log holds; `joint` says what is known from the content types.
+    /// Creates a splicer that continues `log`. `joint` is the splice kind that the content types suggest.
     pub(crate) fn new(joint: Joint, log: &MountLog) -> Self {
         let header = log.newest().and_then(|newest| log.header_for(newest)).map(|header| header.data);
         let last = log.frames().rfind(|frame| frame.kind != FrameKind::Title);
@@ -28,7 +28,7 @@ impl FlacSplice {
         self.joint
     }
 
-    /// What a cut becomes; nothing for a header that listeners have.
+    /// Renumbers a frame. Returns `None` for a header that listeners already have.
     pub(crate) fn push(&mut self, cut: Cut) -> Option<Cut> {
         if cut.kind == FrameKind::Header {
             match self.header.replace(cut.data.clone()) {

@@ -1,4 +1,4 @@
-//! Streams made of the first example of RFC 9639 (appendix D.1), and any bytes.
+//! Tests with streams built from the first example in RFC 9639 (appendix D.1), and with corrupt input.
 
 use proptest::prelude::*;
 
@@ -12,7 +12,7 @@ fn frame(number: u64) -> Bytes {
     FrameHeader::parse(&FRAME).unwrap().renumber(&FRAME, number).unwrap()
 }
 
-/// A file with a title, a picture, and so many frames.
+/// Builds a file with a title, a picture and `frames` frames.
 pub(crate) fn flac(frames: u64) -> Vec<u8> {
     let metadata = [START, b"\x04\0\0\x13\0\0\0\0\x01\0\0\0\x07\0\0\0TITLE=A", b"\x86\0\x10\0", &[0xff; 4096]].concat();
     metadata.into_iter().chain((0..frames).flat_map(frame)).collect()
@@ -32,7 +32,7 @@ fn two_files_are_one_stream_however_they_come() {
         let mut splice = FlacSplice::new(Joint::First, &log);
         let cuts = cut(&mut parser, &flac(100).repeat(2), piece);
         let sent: Vec<_> = cuts.into_iter().filter_map(|cut| splice.push(cut)).map(|cut| cut.data).collect();
-        assert!(sent[0].starts_with(b"fLaC\x80") && sent[0].ends_with(&[0; 20]), "it has no end");
+        assert!(sent[0].starts_with(b"fLaC\x80") && sent[0].ends_with(&[0; 20]), "length and MD5 are cleared");
         assert_eq!(sent[1..], (0..200).map(frame).collect::<Vec<_>>());
         assert_eq!((parser.describe(), parser.take_title()), ("flac 44100 Hz stereo".into(), Some("A".into())));
     }
@@ -62,3 +62,5 @@ fn damage_costs_a_few_frames() {
         }
     }
 }
+
+//~ piece>chunk two_files_are_one_stream_however_they_come>two_files_become_one_stream_at_any_chunk_size a_tag_at_a_files_end_does_not_cost_the_next_file>trailing_tag_does_not_hide_the_next_file

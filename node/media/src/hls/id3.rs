@@ -4,11 +4,11 @@ use autoradio_text::Title;
 
 use crate::track::rescale;
 
-/// Packed audio says its time in a private frame of this name (RFC 8216 §3.4).
+/// Owner of the private ID3 frame that holds the timestamp of packed audio (RFC 8216 §3.4).
 const TIMESTAMP_OWNER: &[u8] = b"com.apple.streaming.transportStreamTimestamp\0";
 const UTF_8: &[u8] = &[3];
 
-/// Seven bits in each byte.
+/// Encodes a size with seven bits per byte.
 fn syncsafe(size: usize) -> [u8; 4] {
     [21, 14, 7, 0].map(|shift| (size >> shift) as u8 & 0x7f)
 }
@@ -18,7 +18,7 @@ fn frame(name: &[u8; 4], parts: &[&[u8]]) -> Vec<u8> {
     [&name[..], &syncsafe(body.len()), &[0, 0], &body].concat()
 }
 
-/// A tag with a time, as far as there is one, and with a title's frame.
+/// Builds a tag with an optional timestamp and the title's text and URL.
 pub(super) fn tag(start_flicks: Option<u64>, title: &Title) -> Vec<u8> {
     let mut frames = Vec::new();
     if let Some(flicks) = start_flicks {

@@ -1,23 +1,23 @@
-//! Where a segment begins in a mount log.
+//! Marks the start of an HLS segment in a mount log.
 
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::Position;
 
-/// Where a segment begins, and all of it that the frames do not say. It ends where the next one begins.
+/// The start of a segment, and the segment data that the frames do not carry. A segment ends at the next mark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentMark {
-    /// Its media sequence number.
+    /// The segment's media sequence number.
     pub number: u64,
-    /// The frame that has its first packet.
+    /// The frame that holds the segment's first packet.
     pub frame: Position,
-    /// Which of that frame's packets it is, from 0: a page of Ogg may play for half a minute.
+    /// Index of that packet within the frame. Needed because one Ogg page may hold half a minute of audio.
     pub packet: u32,
     /// When that packet plays on the mount's timeline, in flicks.
     pub start_flicks: u64,
-    /// Its discontinuity sequence number: one more each time that decoders have to be set up anew.
+    /// The discontinuity sequence number, incremented whenever decoders must be reinitialized.
     pub discontinuity: u64,
-    /// The title in force there; empty for none.
+    /// The title at the start of the segment. Empty if there is none.
     pub title: Title,
 }

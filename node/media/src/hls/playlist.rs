@@ -1,12 +1,12 @@
-//! Playlists: a mount's segments, and the variants of one programme.
+//! Renders HLS media playlists and multivariant playlists.
 
 use super::{SEGMENT_S, Segment, extension};
 use crate::track::rescale;
 
-/// Their MIME type.
+/// The MIME type of HLS playlists.
 pub const CONTENT_TYPE: &str = "application/vnd.apple.mpegurl";
 
-/// A media playlist of segments that follow each other. `folder` is the relative URI of theirs, without a slash at its end.
+/// Renders a media playlist of consecutive segments. `folder` is their relative URI, without a trailing slash.
 #[must_use]
 pub fn media(folder: &str, segments: &[Segment]) -> String {
     let Some(first) = segments.first() else { return String::new() };
@@ -41,7 +41,7 @@ pub fn media(folder: &str, segments: &[Segment]) -> String {
     out
 }
 
-/// A playlist of variants: for each its media playlist's URI and the segments that it lists. Players begin with the first.
+/// Renders a multivariant playlist from each variant's playlist URI and segments. Players start with the first variant.
 #[must_use]
 pub fn multivariant(variants: &[(String, Vec<Segment>)]) -> String {
     let mut out = "#EXTM3U\n".to_owned();

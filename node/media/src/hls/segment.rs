@@ -10,7 +10,7 @@ use crate::{AudioCodec, MountLog, Position, Track, mp4};
 
 static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
-/// What the names of a codec's segments end in; `None` for Vorbis, which HLS cannot carry.
+/// Returns the file extension of a codec's segments, or `None` for Vorbis, which HLS cannot carry.
 #[must_use]
 pub fn extension(codec: AudioCodec) -> Option<&'static str> {
     match codec {
@@ -21,27 +21,27 @@ pub fn extension(codec: AudioCodec) -> Option<&'static str> {
     }
 }
 
-/// A segment. Cheap to clone.
+/// A complete HLS segment. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// Where it begins.
+    /// The mark at which the segment starts.
     pub mark: SegmentMark,
-    /// The frame in which the next one begins: who has that can make it, too.
+    /// The frame in which the next segment starts. Any node that has this frame can build the segment.
     pub end: Position,
-    /// How long it plays, in flicks.
+    /// Play time in flicks.
     pub duration_flicks: u64,
-    /// What it is decoded with.
+    /// The codec parameters of the segment's audio.
     pub track: Arc<Track>,
-    /// Its bytes.
+    /// The response body for the segment.
     pub data: Bytes,
-    /// The checksum of its bytes. Its URL contains it, because both sides of a partition may use the same number.
+    /// Checksum of `data`. It is part of the URL, because both sides of a partition may use the same segment number.
     pub checksum: u32,
     /// The initialization section of fragmented MP4, and the checksum that names it.
     pub init: Option<(u32, Bytes)>,
 }
 
 impl Segment {
-    /// The segment with this number; `None` where the log does not have all of it, or HLS cannot carry its codec.
+    /// Builds the segment with this number. Returns `None` if the log lacks part of it, or HLS cannot carry its codec.
     #[must_use]
     pub fn of(log: &MountLog, number: u64) -> Option<Self> {
         let (mark, next) = (log.mark(number)?, log.mark(number.checked_add(1)?)?);
@@ -62,7 +62,7 @@ impl Segment {
         Some(Self { mark: mark.clone(), end: next.frame, duration_flicks, track, data, checksum, init })
     }
 
-    /// Its MIME type.
+    /// The segment's MIME type.
     #[must_use]
     pub fn content_type(&self) -> &'static str {
         self.track.codec.packed_type().unwrap_or("audio/mp4")

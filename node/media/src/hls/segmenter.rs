@@ -9,24 +9,25 @@ use crate::{Container, Frame, FrameKind, MountLog, Track, demux::Demuxer, track:
 
 const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
 
-/// Marks one epoch's segments, on the timeline of the epochs before.
+/// Marks the segments of one epoch, continuing the timeline of earlier epochs.
 ///
-/// Segment N has the packets that start in the Nth six seconds of the timeline. So mounts whose timelines agree are cut alike.
+/// Segment N holds the packets that start in the Nth six seconds of the timeline. Mounts with matching timelines
+/// therefore have matching segment boundaries.
 #[derive(Debug)]
 pub struct Segmenter {
     container: Container,
     demuxer: Demuxer,
     /// When the next packet plays.
     time_flicks: u64,
-    /// The number of the segment that is open, and its track.
+    /// The number and track of the current segment.
     open: Option<(u64, Arc<Track>)>,
     discontinuity: u64,
     title: Title,
 }
 
 impl Segmenter {
-    /// For frames of this type that follow what `log` holds. Where that has no timeline, or the mount `was_off_air` since, one
-    /// begins at `start_s`.
+    /// Creates a segmenter that continues `log`. If the log has no timeline, or the mount `was_off_air`, a new timeline
+    /// starts at `start_s`.
     #[must_use]
     pub fn new(log: &MountLog, content_type: &str, start_s: u64, was_off_air: bool) -> Self {
         let mut it = Self {
@@ -38,20 +39,22 @@ impl Segmenter {
             title: log.title().unwrap_or_default(),
         };
         let Some(mark) = log.marks().next_back() else { return it };
-        // A version that cut shorter segments has numbers that this timeline would reach only in months.
+        // Older versions cut shorter segments, so their timeline would need months to catch up with their segment
+        // numbers.
         let goes_on = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
         if let Some((track, packets)) = log.packets_between(mark, None).filter(|_| goes_on) {
             it.time_flicks = mark.start_flicks.saturating_add(track.duration_flicks(&packets));
             (it.open, it.discontinuity) = (Some((mark.number, track)), mark.discontinuity);
         } else {
-            // Also where frames of the open segment are missing here: nobody must take what follows for its rest.
+            // Skip a number, also if frames of the open segment are missing, so that new audio is never taken for its
+            // remainder.
             it.time_flicks = it.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
             it.discontinuity = mark.discontinuity.saturating_add(1);
         }
         it
     }
 
-    /// The marks within the next frames.
+    /// Processes the next frames and returns the marks of the segments that start in them.
     pub fn push(&mut self, frames: &[Frame]) -> Vec<SegmentMark> {
         let mut marks = Vec::new();
         for frame in frames {
@@ -83,3 +86,5 @@ impl Segmenter {
         marks
     }
 }
+
+//~ goes_on>is_continuous it>segmenter

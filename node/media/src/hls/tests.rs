@@ -11,7 +11,7 @@ use crate::{
 /// The timeline begins with segment 100.
 const START_S: u64 = 100 * SEGMENT_S;
 
-/// MP3 frames of 24 ms (48 kHz), or of 36 (32 kHz), each with its number in it.
+/// Builds MP3 frames of 24 ms (48 kHz) or 36 ms (32 kHz), each containing its own number.
 fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
     let (rate, len) = if is_48_khz { (0x94, 384) } else { (0x98, 576) };
     let frame = |n: u32| [&[0xff, 0xfb, rate, 0x44][..], &vec![0x55; len - 8], &n.to_be_bytes()].concat();
@@ -19,7 +19,7 @@ fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
     [parser.push(&numbers.flat_map(frame).collect()), parser.finish()].concat()
 }
 
-/// What an origin does with a source.
+/// Appends a source's frames as a new epoch, as an origin does.
 fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
     let (mut splicer, mut segmenter) =
         (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S, false));
@@ -34,7 +34,7 @@ fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: V
     }
 }
 
-/// What a follower does with these frames of a log.
+/// Copies the selected frames to another log, as replication does.
 fn copy(from: &MountLog, to: &mut MountLog, wanted: impl Fn(Position) -> bool) {
     for frame in from.frames().filter(|frame| wanted(frame.position)) {
         to.begin_epoch(from.epoch_start(frame.position.epoch).unwrap().clone()).unwrap();
@@ -57,7 +57,7 @@ fn without_tag(segment: &Segment) -> Bytes {
 }
 
 proptest! {
-    // Each case is half a minute of sound.
+    // Few cases, because each one is half a minute of audio.
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
@@ -180,7 +180,7 @@ fn another_format_is_a_discontinuity() {
 
 #[test]
 fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
-    // Packets of two frames: a page holds no more than 255.
+    // Use two Opus frames per packet, because a page holds at most 255 packets.
     const OPUS_40_MS: &[u8] = &[OPUS_20_MS[0] | 1, 7, 7];
     let long = page(4, 200 * 1_920, 8, 2, &[OPUS_40_MS; 200]);
     let second = [page(2, 0, 8, 0, &[&opus_head(2, 99)]), page(0, 0, 8, 1, &[&opus_tags("b")]), long].concat();
@@ -199,3 +199,5 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
     assert!(second.data.ends_with(&[b"mdat", &OPUS_40_MS.repeat(150)[..]].concat()));
     assert!(second.data.windows(6).any(|part| part == b"\x03Title"));
 }
+
+//~ heard>received pieces>chunks piece>chunk origins_change_and_followers_come_anywhere_and_no_segment_shows_it>segments_are_identical_across_origin_changes_and_followers the_numbered_stream_goes_on_at_the_very_next_frame>numbered_stream_resumes_at_the_next_frame no_header_makes_a_panic>corrupt_headers_never_panic a_segment_with_a_gap_is_none>segment_with_a_gap_is_not_built after_a_time_off_the_air_the_timeline_begins_anew_and_never_further_back>timeline_restarts_after_off_air_and_never_goes_back numbers_go_on_rising_after_an_origin_that_cut_shorter_segments>numbers_keep_rising_after_an_origin_with_shorter_segments

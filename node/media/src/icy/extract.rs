@@ -1,31 +1,31 @@
-//! Takes the blocks of titles out of another station's stream.
+//! Separates ICY metadata blocks from the audio of a relayed stream.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::UNIT_BYTES;
 
-/// A part of a stream with titles in it.
+/// A run of audio or one metadata block from an ICY stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Sound.
+    /// Audio bytes without metadata.
     Sound(Bytes),
-    /// The text of a block, as it came: in any charset, with zeros at its end.
+    /// The raw text of a metadata block, in an unknown charset and padded with zeros.
     Block(Vec<u8>),
 }
 
-/// Where in the stream it is.
+/// The extractor's position in the stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum At {
-    /// So many bytes of sound are left.
+    /// In audio, with this many bytes left before the next block.
     Sound(usize),
-    /// A block's length comes.
+    /// The next byte is a block's length.
     Length,
-    /// So many bytes of a block are left.
+    /// In a block, with the number of bytes left and the text read so far.
     Block(usize, Vec<u8>),
 }
 
-/// Takes the blocks out.
+/// Splits an ICY stream into audio and metadata blocks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IcyExtractor {
     metaint: usize,
@@ -33,13 +33,13 @@ pub struct IcyExtractor {
 }
 
 impl IcyExtractor {
-    /// For a stream with a block each so many bytes of sound; not 0.
+    /// Creates an extractor for a stream with a block after every `metaint` bytes of audio. `metaint` must not be 0.
     #[must_use]
     pub fn new(metaint: usize) -> Self {
         Self { metaint, at: At::Sound(metaint) }
     }
 
-    /// Takes the next bytes.
+    /// Splits the next bytes into audio and complete metadata blocks.
     pub fn push(&mut self, bytes: &Bytes) -> Vec<Part> {
         let (mut parts, mut rest) = (Vec::new(), bytes.clone());
         while !rest.is_empty() {
@@ -101,3 +101,5 @@ mod tests {
         }
     }
 }
+
+//~ At>State Sound#0>Audio sound>audio came>chunk heard>extracted what_was_put_in_is_taken_out_however_it_is_cut>inserted_titles_are_extracted_at_any_chunk_size

@@ -6,7 +6,7 @@ fn block(text: &str) -> Bytes {
     super::block(&text.into(), false)
 }
 
-/// Takes blocks out as a player does: the audio, and each block's text.
+/// Parses the stream as a player does. Returns the audio and the text of each block.
 fn player(bytes: &[u8], metaint: usize) -> (Vec<u8>, Vec<String>) {
     let (mut audio, mut texts, mut rest) = (Vec::new(), Vec::new(), bytes);
     while rest.len() > metaint {
@@ -28,7 +28,7 @@ fn a_block_is_padded_to_its_length() {
     assert_eq!(&block("it's\n1")[..19], b"\x02StreamTitle='it's ");
 }
 
-/// "Rock 'n'; Roll" was shown as "Rock 'n".
+/// Players would otherwise show "Rock 'n'; Roll" as "Rock 'n".
 #[test]
 fn a_title_never_ends_before_its_end() {
     let block = block("Rock 'n'; Roll'");
@@ -105,3 +105,5 @@ fn an_address_is_a_field_of_its_own_and_nothing_else_is() {
     assert_eq!(told("Next", ""), "StreamTitle='Next';StreamUrl='';");
     assert_eq!(told("A';StreamUrl='x", ""), "StreamTitle='A’;StreamUrl=’x';");
 }
+
+//~ told>block_text a_title_never_ends_before_its_end>terminator_within_a_title_is_escaped an_address_is_a_field_of_its_own_and_nothing_else_is>url_has_its_own_field_and_cannot_be_injected

@@ -1,20 +1,20 @@
-//! What the log has of one epoch.
+//! Per-epoch totals of a mount log.
 
 use serde::{Deserialize, Serialize};
 
 use super::EpochStart;
 use crate::{Container, Frame, FrameKind};
 
-/// Where no frame says how long it plays, all count as so many bits a second: a burst of them is Icecast's 64 KiB.
+/// Bit rate assumed for frames without durations. At this rate a burst equals Icecast's 64 KiB.
 const NOMINAL_BITS_PER_S: u64 = 128_000;
 
-/// What the log has of one epoch.
+/// An epoch's parameters and the totals of its retained frames.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Epoch {
     pub(super) start: EpochStart,
     pub(super) container: Container,
     frames: usize,
-    /// How long the frames play that say so.
+    /// Total duration of the frames that have one.
     duration_us: u64,
     /// Bytes of all audio.
     audio_bytes: u64,
@@ -45,8 +45,8 @@ impl Epoch {
         self.frames > 0
     }
 
-    /// How long one of the epoch's frames plays. Where some frames say so, one that does not plays within them, as an
-    /// Ogg page that a packet only passes through.
+    /// Returns a frame's play time. If other frames of the epoch have durations, a frame without one counts as 0. An
+    /// example is an Ogg page on which no packet ends.
     pub(super) fn plays_us(&self, frame: &Frame) -> u64 {
         match audio(frame) {
             None => 0,
@@ -55,7 +55,7 @@ impl Epoch {
         }
     }
 
-    /// Bytes of audio and how long they play, where frames say so.
+    /// Returns the total audio bytes and duration, or `None` if the frames have no durations.
     pub(super) fn timed(&self) -> Option<(u64, u64)> {
         (self.duration_us > 0).then_some((self.audio_bytes, self.duration_us))
     }
@@ -65,8 +65,10 @@ fn nominal_us(bytes: u64) -> u64 {
     bytes * 8_000_000 / NOMINAL_BITS_PER_S
 }
 
-/// Duration and bytes of a frame that is audio.
+/// Returns the duration and size of an audio frame, or `None` for other frames.
 fn audio(frame: &Frame) -> Option<(u64, u64)> {
     let is_audio = matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
     is_audio.then(|| (frame.duration_us.into(), frame.data.len() as u64))
 }
+
+//~ plays_us>play_time_us

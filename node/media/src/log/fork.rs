@@ -17,8 +17,8 @@ impl MountLog {
         after.map(|frame| i64::from(frame.duration_us)).sum()
     }
 
-    /// Whether this frame ends an Ogg chain that only the other side of a fork has played. Listeners must not get it: ffmpeg stops
-    /// at a page of a stream that it does not know.
+    /// Whether this frame ends an Ogg chain that only the other side of a fork has played. Listeners must not receive
+    /// the frame, because ffmpeg stops at a page of an unknown stream.
     #[must_use]
     pub fn ends_foreign_chain(&self, frame: &Frame) -> bool {
         frame.kind == FrameKind::Continue

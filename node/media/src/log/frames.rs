@@ -1,7 +1,7 @@
 //! The frames of a log, stored compactly.
 //!
-//! A frame of its own costs about 100 bytes of bookkeeping, as much as an MP3 frame at 32 kbit/s has of audio. So all but the
-//! newest frames are packed into blocks, where each costs 8 bytes.
+//! A standalone frame needs about 100 bytes of bookkeeping, as much as the audio in an MP3 frame at 32 kbit/s. So all
+//! but the newest frames are packed into blocks, where the overhead is 8 bytes per frame.
 
 use std::{
     collections::VecDeque,
@@ -17,7 +17,7 @@ use crate::{Frame, FrameKind, Position};
 const BLOCK_FRAMES_MAX: usize = 48;
 /// Bytes in a block of several frames. A frame's offset must fit in 16 bits.
 const BLOCK_BYTES_MAX: usize = 16 * 1024;
-/// Small unpacked frames share allocations of this size. One for each was a fifth of the CPU time of a mount.
+/// Small unpacked frames share allocations of this size. Allocating per frame took a fifth of a mount's CPU time.
 const SHARED_BYTES: usize = 2 * 1024;
 
 /// Frames in order of position. They are serialized as a plain sequence.
@@ -29,7 +29,7 @@ pub(super) struct Frames {
     /// The frames after the last block. They have consecutive positions.
     unpacked: Vec<Frame>,
     unpacked_bytes: usize,
-    /// What is left of the allocation that the last small frame went into.
+    /// The unused part of the current shared allocation.
     room: BytesMut,
     len: usize,
 }
@@ -257,3 +257,5 @@ mod tests {
         }
     }
 }
+
+//~ room>spare

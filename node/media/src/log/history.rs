@@ -1,4 +1,4 @@
-//! A copy that starts near the live edge, and gets the older frames afterwards.
+//! Supports replicas that start near the live edge and receive the older frames afterwards.
 
 use super::MountLog;
 use crate::Position;

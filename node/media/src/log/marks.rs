@@ -1,18 +1,18 @@
-//! The marks of HLS's segments in the log, and the sound between two of them.
+//! Stores HLS segment marks in the log and reads the packets between two marks.
 
 use std::sync::Arc;
 
 use super::MountLog;
 use crate::{Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
-/// A log has seven, unless its source changes its format all the time.
+/// A log normally holds seven marks. It holds more only if the source keeps changing its format.
 const MARKS_MAX: usize = 64;
 
 impl MountLog {
-    /// Takes a mark of the frame that was appended last; any other is nothing.
+    /// Adds a mark for the newest frame. A mark for any other frame is ignored.
     pub fn push_mark(&mut self, mark: SegmentMark) {
         if Some(mark.frame) == self.newest {
-            // Those of a dead origin's last frames, which the new one never had.
+            // Drop the marks of a failed origin's last frames, which the new origin never received.
             self.marks.retain(|known| known.number < mark.number);
             if self.marks.len() == MARKS_MAX {
                 self.marks.pop_front();
@@ -21,30 +21,31 @@ impl MountLog {
         }
     }
 
-    /// The marks of the frames that are there, in order.
+    /// The marks of the retained frames, in order.
     pub fn marks(&self) -> impl DoubleEndedIterator<Item = &SegmentMark> + Clone {
         self.marks.iter()
     }
 
-    /// Where the segment with this number begins.
+    /// Returns the mark of the segment with this number.
     #[must_use]
     pub fn mark(&self, number: u64) -> Option<&SegmentMark> {
         self.marks.get(self.marks.binary_search_by_key(&number, |mark| mark.number).ok()?)
     }
 
-    /// Whether what is here ended long before the sound that is on air began.
+    /// Whether the position is in an epoch that ended long before the current audio began.
     #[must_use]
     pub(crate) fn is_past(&self, position: Position) -> bool {
         position.epoch < self.joins_from
     }
 
-    /// Whether the next epoch goes on from before this frame: its origin could not fetch it, and others may never have it.
+    /// Whether a later epoch continues from before this frame. The new origin could not fetch the frame, so other nodes
+    /// may lack it too.
     fn is_disowned(&self, frame: &Frame) -> bool {
         let later = self.epochs.iter().filter(|known| known.start.epoch > frame.position.epoch && known.has_frames());
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)
     }
 
-    /// The packets from one mark to another, or to the end; `None` where frames between them are missing.
+    /// Returns the packets between two marks, or from one mark to the end. Returns `None` if frames are missing.
     pub(crate) fn packets_between(
         &self,
         from: &SegmentMark,
@@ -74,3 +75,5 @@ impl MountLog {
         track.map(|track| (track, all)).filter(|_| to.is_none_or(|to| before == Some(to.frame)))
     }
 }
+
+//~ is_past>is_outdated is_disowned>is_orphaned its>frame_track

@@ -1,27 +1,28 @@
-//! How far a sender that numbers its frames had come with each frame of the log.
+//! Maps log positions to a sender's item numbers, so that the sender can resume exactly where the log ends.
 
 use serde::{Deserialize, Serialize};
 
 use super::MountLog;
 use crate::Position;
 
-/// Marks of frames that have not come: those of a few batches, if each frame had one.
+/// Limit on marks for frames that have not arrived yet. Enough for a few batches with a mark on every frame.
 const AHEAD_MAX: usize = 4_096;
 
-/// With the frame at `position`, the log has all that a sender numbered below `next`. Each further frame of the epoch is one more, up
-/// to the next mark: so there is one where an epoch begins, and where the splicer adds or leaves out a frame.
+/// Records that the log, up to `position`, holds all of a sender's items below `next`. Each later frame of the epoch
+/// advances `next` by one. A new mark is therefore needed only where an epoch begins, or where the splicer adds or
+/// drops a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// The frame.
+    /// The frame that the mark belongs to.
     pub position: Position,
-    /// The sender.
+    /// The sender's id.
     pub sender: u64,
-    /// The number of the piece that it has to go on with.
+    /// The number of the item that the sender must send next.
     pub next: u64,
 }
 
 impl MountLog {
-    /// Takes in a mark, before its frame is appended. One that follows from those before is not kept.
+    /// Records a mark before its frame is appended. A mark that earlier marks imply is not stored.
     pub fn mark_progress(&mut self, mark: Progress) {
         let oldest = self.oldest();
         while self.progress.get(1).is_some_and(|second| Some(second.position) <= oldest) {
@@ -39,7 +40,7 @@ impl MountLog {
         Some(Progress { position, next: mark.next.saturating_add(position.seq - mark.position.seq), ..*mark })
     }
 
-    /// The marks that another log needs with the frames of an epoch from `first` on, up to `last` at most.
+    /// Returns the marks to replicate with the frames from `first` to `last`, within the epoch of `first`.
     #[must_use]
     pub fn progress_between(&self, first: Position, last: Position) -> Vec<Progress> {
         let later = self.progress.range(self.progress.partition_point(|known| known.position <= first)..);
@@ -53,7 +54,7 @@ impl MountLog {
         self.progress_at(self.newest?)
     }
 
-    /// The newest frame of a sender's that is there, and how far it had come with that.
+    /// Returns the mark of the newest retained frame from this sender.
     #[must_use]
     pub fn progress_of(&self, sender: u64) -> Option<Progress> {
         self.frames.iter().rev().filter_map(|frame| self.progress_at(frame.position)).find(|at| at.sender == sender)
@@ -79,10 +80,10 @@ mod tests {
         let nexts = [11, 12, 12, 12, 13, 15, 16];
         let mut log = MountLog::new(LogLimits::default());
         (0..).zip(nexts).for_each(|(seq, next)| append(&mut log, 3, seq, Some((9, next))));
-        assert_eq!(log.progress.len(), 4, "only where it is not one more");
+        assert_eq!(log.progress.len(), 4, "implied marks are not stored");
         for (first, last) in (0..7).flat_map(|first| (first..7).map(move |last| (first, last))) {
             let mut copy = MountLog::new(LogLimits::default());
-            // Marks may come of frames that never do.
+            // A replica may receive marks for frames that never arrive.
             let marks = log.progress_between(Position { epoch: 3, seq: first }, Position { epoch: 3, seq: 6 });
             marks.into_iter().for_each(|mark| copy.mark_progress(mark));
             (first..=last).for_each(|seq| append(&mut copy, 3, seq, None));
@@ -101,3 +102,5 @@ mod tests {
         assert_eq!(log.progress_of(9), None);
     }
 }
+
+//~ said>progress_mark a_copy_knows_how_far_the_sender_came_wherever_it_begins_and_ends>replica_of_any_range_knows_the_senders_progress it_is_known_behind_other_sources_for_as_long_as_a_frame_is_there>progress_is_known_while_one_of_the_senders_frames_is_retained

@@ -1,10 +1,10 @@
-//! Laws of logs that are fed from each other.
+//! Property tests for logs that replicate each other.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// An origin's log: epochs that continue each other, of frames of these kinds and sizes.
+/// Builds an origin's log from consecutive epochs with frames of the given kinds and sizes.
 fn origin(epochs: &[(u8, Vec<(u8, usize)>)], limits: LogLimits) -> MountLog {
     let mut log = MountLog::new(limits);
     for (epoch, (content_type, frames)) in (1..).zip(epochs) {
@@ -26,7 +26,7 @@ fn origin(epochs: &[(u8, Vec<(u8, usize)>)], limits: LogLimits) -> MountLog {
     log
 }
 
-/// Copies up to so many frames, as the fabric does.
+/// Copies up to `count` frames, as replication does.
 fn copy(from: &MountLog, to: &mut MountLog, bytes_max: usize, count: usize) {
     let frames = from.after(to.newest(), bytes_max).unwrap();
     if let (None, Some(first)) = (to.newest(), frames.first())
@@ -114,3 +114,5 @@ proptest! {
         prop_assert!(log.frames().zip(log.frames().skip(1)).all(|(a, b)| a.position < b.position));
     }
 }
+
+//~ sums_are_those_of_the_frames>totals_match_the_frames

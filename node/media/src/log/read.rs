@@ -1,4 +1,4 @@
-//! What is asked of the log.
+//! Queries on the mount log.
 
 use std::ops::Bound;
 
@@ -20,19 +20,19 @@ fn burst_bytes(frame: &Frame) -> usize {
 }
 
 impl MountLog {
-    /// The newest frame's place.
+    /// The position of the newest frame.
     #[must_use]
     pub fn newest(&self) -> Option<Position> {
         self.newest
     }
 
-    /// The oldest frame's place.
+    /// The position of the oldest retained frame.
     #[must_use]
     pub fn oldest(&self) -> Option<Position> {
         self.frames.oldest()
     }
 
-    /// How an epoch began, if it is still known.
+    /// Returns an epoch's parameters, if the log still has the epoch.
     #[must_use]
     pub fn epoch_start(&self, epoch: u64) -> Option<&EpochStart> {
         self.epoch(epoch).map(|known| &known.start)
@@ -43,31 +43,32 @@ impl MountLog {
         self.epochs.get(at).filter(|known| known.start.epoch == epoch)
     }
 
-    /// What an epoch's frames are, if it is still known.
+    /// Returns an epoch's container format, if the log still has the epoch.
     #[must_use]
     pub fn container(&self, epoch: u64) -> Option<Container> {
         self.epoch(epoch).map(|known| known.container)
     }
 
-    /// How long a frame plays, or how long it counts for where its epoch's frames do not say.
+    /// Returns a frame's play time, estimated from its size if the epoch's frames have no durations.
     pub(super) fn plays_us(&self, frame: &Frame) -> u64 {
         self.epoch(frame.position.epoch).map_or(0, |epoch| epoch.plays_us(frame))
     }
 
-    /// The frames that are there, in order.
+    /// All retained frames, in order.
     pub fn frames(&self) -> impl DoubleEndedIterator<Item = Frame> + Clone {
         self.frames.iter()
     }
 
-    /// The frames from a place on.
+    /// The retained frames from `first` onward.
     pub fn frames_from(&self, first: Position) -> impl Iterator<Item = Frame> + Clone {
         self.frames.range(first..)
     }
 
-    /// The frames after a position (from the oldest one for `None`), whole, up to `bytes_max` of them but at least one.
+    /// Returns the frames after `after`, or from the oldest for `None`. Stops at `bytes_max`, but always includes the
+    /// first frame.
     ///
     /// # Errors
-    /// [`LogError::Fallen`] where frames after `after` have left the log.
+    /// [`LogError::Evicted`] if frames after `after` are no longer in the log.
     pub fn after(&self, after: Option<Position>, bytes_max: usize) -> Result<Vec<Frame>, LogError> {
         let start = match after {
             None => Bound::Unbounded,
@@ -91,22 +92,22 @@ impl MountLog {
         Ok(frames)
     }
 
-    /// Whether no frame can be between the two.
+    /// Whether no frame can lie between `after` and `next`.
     pub(super) fn follows_directly(&self, after: Position, next: Position) -> bool {
         if after.epoch == next.epoch {
             return after.seq.saturating_add(1) >= next.seq;
         }
         let continues = self.epoch_start(next.epoch).and_then(|start| start.continues);
-        // Where nobody knows what was before, the epoch's first frame is where the stream starts.
+        // If the epoch's predecessor is unknown, its first frame counts as the start of the stream.
         next.seq == 0 && continues.is_none_or(|last| last <= after)
     }
 
-    /// The headers that a listener needs who starts at this frame; `None` where the codec has none.
+    /// Returns the headers that a listener needs to start at this frame, or `None` if the codec has none.
     #[must_use]
     pub fn header_for(&self, position: Position) -> Option<Frame> {
         let (mut epoch, wanted) = (position.epoch, self.container(position.epoch));
         for frame in self.frames.range(..=position).rev() {
-            // A container that is another one begins without headers of the one before.
+            // Headers of a different container do not apply.
             if frame.position.epoch != epoch && self.container(frame.position.epoch) != wanted {
                 return None;
             }
@@ -118,7 +119,8 @@ impl MountLog {
         self.header.clone()
     }
 
-    /// What becomes another one with this frame, for who listens already: where a chain begins, and in MP3 and AAC anywhere.
+    /// Returns the format change that this frame causes for connected listeners. Changes occur at headers, or at any
+    /// MP3 or AAC frame.
     #[must_use]
     pub fn change(&self, frame: &Frame) -> Option<Change> {
         let container = self.container(frame.position.epoch)?;
@@ -139,9 +141,8 @@ impl MountLog {
         Change::between(container, &before.data, &frame.data)
     }
 
-    /// Where a listener starts that wants a burst of so many microseconds: at the newest join point with as much
-    /// behind it, else at the oldest one of the newest content type, and of what a decoder can go on with. `None` while there is
-    /// no join point.
+    /// Returns the newest join point that has at least `burst_us` of audio after it. If there is none, returns the
+    /// oldest join point since the last change of content type or format. Returns `None` if there is no join point.
     #[must_use]
     pub fn join_point(&self, burst_us: u64) -> Option<JoinPoint> {
         let content_type = |epoch| self.epoch_start(epoch).map(|start| start.content_type.as_str());
@@ -166,7 +167,8 @@ impl MountLog {
         Some(JoinPoint { first, header: self.header_for(first) })
     }
 
-    /// How far back from the newest frame a burst reaches that ends at `upto`, plays so long and has so many bytes, in microseconds.
+    /// Measures a burst that ends at `upto` and has at least `min_us` and `min_bytes`. Returns the time from its start
+    /// to the newest frame, in microseconds.
     #[must_use]
     pub fn burst_us(&self, upto: Position, least_us: u64, least_bytes: usize) -> u64 {
         let (mut after_us, mut us, mut bytes) = (0, 0, 0);
@@ -186,13 +188,13 @@ impl MountLog {
         after_us + us
     }
 
-    /// The title in force.
+    /// The current title.
     #[must_use]
     pub fn title(&self) -> Option<Title> {
         self.title.clone()
     }
 
-    /// The bit rate of what is in the log of the newest content type, in bits a second; 0 while that is unknown.
+    /// The average bit rate of the retained audio of the newest content type, or 0 if unknown.
     #[must_use]
     pub fn bitrate_bits_per_s(&self) -> u64 {
         let content_type = self.epochs_with_frames().next_back().map(|epoch| &epoch.start.content_type);
@@ -209,3 +211,5 @@ impl MountLog {
         self.epochs.iter().filter(|epoch| epoch.has_frames())
     }
 }
+
+//~ plays_us>play_time_us least_us>min_us least_bytes>min_bytes

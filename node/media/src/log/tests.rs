@@ -32,7 +32,7 @@ fn begun(content_type: &str) -> MountLog {
     log
 }
 
-/// Epoch 1 with frames that a listener can start at.
+/// Builds a log with `count` join frames in epoch 1.
 fn with_frames(count: u64) -> MountLog {
     let mut log = begun(MP3);
     (0..count).for_each(|seq| log.append(join(1, seq)).unwrap());
@@ -49,7 +49,7 @@ fn frames_are_taken_in_order() {
     assert_eq!(log.append(join(1, 2)), Err(LogError::Duplicate(at(1, 2))));
     assert_eq!(log.append(join(1, 4)), Err(LogError::Gap { frame: at(1, 4), newest: Some(at(1, 2)) }));
     assert_eq!(log.append(join(2, 0)), Err(LogError::NotBegun { epoch: 2 }));
-    assert_eq!(log.newest(), Some(at(1, 2)), "what is refused changes nothing");
+    assert_eq!(log.newest(), Some(at(1, 2)), "rejected frames do not change the log");
     assert_eq!(log.append_after_gap(join(1, 4)), Ok(1));
     assert_eq!(log.append_after_gap(join(1, 4)), Err(LogError::Duplicate(at(1, 4))));
     assert_eq!(log.append(join(1, 5)), Ok(()));
@@ -68,7 +68,7 @@ fn an_empty_log_begins_anywhere() {
 fn an_old_epoch_is_over_with_the_first_frame_of_the_next() {
     let mut log = with_frames(2);
     log.begin_epoch(start(3, MP3, Some(at(1, 2)))).unwrap();
-    assert_eq!(log.append(join(1, 2)), Ok(()), "its end still comes");
+    assert_eq!(log.append(join(1, 2)), Ok(()), "the old epoch's tail is still accepted");
     assert_eq!(log.append(join(3, 0)), Ok(()));
     let stale = LogError::StaleEpoch { epoch: 1, newest: 3 };
     assert_eq!(log.append(join(1, 3)), Err(stale));
@@ -76,7 +76,7 @@ fn an_old_epoch_is_over_with_the_first_frame_of_the_next() {
     assert_eq!(log.begin_epoch(start(1, MP3, None)), Err(stale));
     assert_eq!(log.begin_epoch(start(2, MP3, None)), Err(LogError::StaleEpoch { epoch: 2, newest: 3 }));
     assert_eq!(log.begin_epoch(start(3, OGG, None)), Ok(()));
-    assert_eq!(log.epoch_start(3), Some(&start(3, MP3, Some(at(1, 2)))), "begun once");
+    assert_eq!(log.epoch_start(3), Some(&start(3, MP3, Some(at(1, 2)))), "the second begin_epoch is ignored");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn what_an_epoch_continues_says_what_is_missing() {
         log.begin_epoch(start(3, MP3, continues)).unwrap();
         let appended = log.append(join(3, seq));
         let missing = log.append_after_gap(join(3, seq));
-        assert_eq!(appended.is_ok(), missing.is_err(), "a gap is one for both");
+        assert_eq!(appended.is_ok(), missing.is_err(), "exactly one of the two calls appends the frame");
         missing.unwrap_or_default()
     };
     assert_eq!(missing(None, 0), 0);
@@ -110,7 +110,7 @@ fn a_log_forgets_by_duration_and_by_bytes() {
     (0..9).for_each(|seq| log.append(join(1, seq)).unwrap());
     assert_eq!(log.oldest(), Some(at(1, 6)));
     log.append(Frame { data: Bytes::from(vec![0; 5000]), ..join(1, 9) }).unwrap();
-    assert_eq!(log.oldest(), Some(at(1, 9)), "one that is too large by itself stays");
+    assert_eq!(log.oldest(), Some(at(1, 9)), "an oversized newest frame is kept");
     (10..1000).for_each(|seq| log.append(title(1, seq, "")).unwrap());
     assert!(log.frames().count() < 12, "frames without bytes are bounded too");
 }
@@ -121,7 +121,7 @@ fn bytes_of_unknown_duration_make_a_burst_by_a_nominal_rate_and_are_forgotten_by
     // A second of 128 kbit/s is 16,000 bytes.
     let piece = |seq| Frame { duration_us: 0, data: Bytes::from(vec![0; 1600]), ..join(1, seq) };
     (0..30).for_each(|seq| log.append(piece(seq)).unwrap());
-    assert_eq!(log.frames().count(), 30, "a stream of 10 Mbit/s must not be gone before anybody is sent it");
+    assert_eq!(log.frames().count(), 30, "frames without durations are not evicted by time");
     assert_eq!(log.join_point(500_000).unwrap().first, at(1, 25));
     assert_eq!(log.bitrate_bits_per_s(), 0);
 }
@@ -183,7 +183,7 @@ fn a_header_stays_in_force_when_it_has_left_the_log() {
     assert!(log.oldest() > Some(at(1, 0)));
     let header = |log: &MountLog| log.join_point(300_000).unwrap().header.map(|header| header.position);
     assert_eq!(header(&log), Some(at(1, 0)));
-    // Continued by the next epoch, which has none of its own; its type may be written in another way.
+    // The next epoch has no header of its own, and spells the content type differently.
     log.begin_epoch(start(2, "audio/ogg; codecs=opus", Some(at(1, 39)))).unwrap();
     (0..40).for_each(|seq| log.append(join(2, seq)).unwrap());
     assert!(log.epoch_start(1).is_none());
@@ -201,7 +201,7 @@ fn a_follower_is_told_the_header() {
     log.set_header(frame(1, 0, FrameKind::Header));
     log.append(join(1, 50)).unwrap();
     log.set_header(frame(1, 60, FrameKind::Header));
-    assert_eq!(log.join_point(0).unwrap().header, Some(frame(1, 0, FrameKind::Header)), "not one from later");
+    assert_eq!(log.join_point(0).unwrap().header, Some(frame(1, 0, FrameKind::Header)), "a later header is ignored");
 }
 
 #[test]
@@ -213,9 +213,9 @@ fn another_content_type_is_another_stream() {
     (0..3).for_each(|seq| log.append(Frame { duration_us: 50_000, ..join(2, seq) }).unwrap());
     assert_eq!(log.join_point(60_000_000), Some(JoinPoint { first: at(2, 0), header: None }));
     assert_eq!(log.header_for(at(1, 3)).map(|header| header.position), Some(at(1, 0)));
-    assert_eq!(log.bitrate_bits_per_s(), 16_000, "of the newest type alone");
+    assert_eq!(log.bitrate_bits_per_s(), 16_000, "only the newest content type counts");
     (3..40).for_each(|seq| log.append(join(2, seq)).unwrap());
-    assert_eq!(log.header_for(at(2, 39)), None, "nor when the old type has left");
+    assert_eq!(log.header_for(at(2, 39)), None, "the old type's header is dropped with its frames");
     assert_eq!(log.container(2), Some(Container::Mp3));
 }
 
@@ -233,7 +233,7 @@ fn the_newest_title_is_in_force() {
     log.append(title(1, 2, "a")).unwrap();
     log.append(title(1, 3, "b")).unwrap();
     (4..50).for_each(|seq| log.append(join(1, seq)).unwrap());
-    assert_eq!(log.title(), Some("b".into()), "although it has left the log");
+    assert_eq!(log.title(), Some("b".into()), "the title outlives its frame");
     assert_eq!(log.bitrate_bits_per_s(), 8000);
 }
 
@@ -248,7 +248,7 @@ fn epochs_without_frames_are_bounded() {
     assert_eq!(log.epochs.len(), 3);
 }
 
-/// 40 seconds of MP3 kept 27 MB of the buffers that their frames had been read into, each with room for 16 KiB.
+/// If frames were kept as slices of 16 KiB read buffers, 40 s of MP3 would hold 27 MB.
 #[test]
 fn what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into() {
     let read = Bytes::from(vec![7; 16 * 1024]);
@@ -260,3 +260,5 @@ fn what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into() {
     assert!(read.is_unique());
     assert_eq!(log.frames().map(|frame| frame.data.len()).collect::<Vec<_>>(), [410, 10, 300]);
 }
+
+//~ begun>empty_log piece>untimed fallen>evicted frames_are_taken_in_order>frames_are_accepted_only_in_order an_old_epoch_is_over_with_the_first_frame_of_the_next>old_epoch_is_stale_after_the_first_frame_of_the_next what_an_epoch_continues_says_what_is_missing>missing_frames_are_counted_across_epochs a_log_forgets_by_duration_and_by_bytes>log_evicts_by_duration_and_by_size bytes_of_unknown_duration_make_a_burst_by_a_nominal_rate_and_are_forgotten_by_size_alone>untimed_frames_use_a_nominal_rate_and_are_evicted_only_by_size frames_within_timed_ones_add_no_time>untimed_frames_among_timed_ones_add_no_time readers_get_what_follows>after_returns_the_following_frames a_listener_starts_a_burst_back>listener_starts_one_burst_behind_the_newest_frame a_header_stays_in_force_when_it_has_left_the_log>header_outlives_its_eviction a_follower_is_told_the_header>set_header_accepts_only_an_older_header the_newest_title_is_in_force>newest_title_outlives_its_frame what_is_kept_keeps_nothing_of_the_buffer_that_it_was_read_into>retained_frames_do_not_reference_the_read_buffer

@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// A frame of layer III, MPEG 1, 44100 Hz; its audio has no sync word.
+/// Builds an MPEG 1 layer III frame at 44100 Hz whose payload contains no sync word.
 fn frame(kbit_index: u32, padding: u32, fill: u8) -> Vec<u8> {
     with_header(0xfffb_0000 | kbit_index << 12 | padding << 9, fill)
 }
@@ -50,7 +50,7 @@ fn lengths_are_those_of_the_standard() {
 fn a_frame_comes_with_its_last_byte() {
     let mut parser = Mp3Parser::default();
     let first = frame(9, 0, 1);
-    assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "not before the next header confirms it");
+    assert!(parser.push(&Bytes::from(first.clone())).is_empty(), "the first frame waits for the next header");
     let second = frame(9, 1, 2);
     let (start, last) = second.split_at(second.len() - 1);
     assert_eq!(data(&parser.push(&Bytes::copy_from_slice(start))), first);
@@ -76,7 +76,7 @@ fn a_variable_bit_rate_is_not_told() {
 #[test]
 fn garbage_is_passed_over_and_counted() {
     let (a, b) = (frame(9, 0, 1), frame(9, 0, 2));
-    // Half a frame in front, and headers in the garbage that nothing confirms.
+    // The garbage is a partial frame and a false header that no second header confirms.
     let garbage = [&a[100..], &[0xff, 0xfb, 0x90, 0x00, 7, 7]].concat();
     let (cuts, parser) = run(&[&garbage, &a, &b, &garbage, &b, &a]);
     assert_eq!(data(&cuts), [&a[..], &b, &b, &a].concat());
@@ -95,7 +95,7 @@ fn another_rate_is_taken_once_it_is_confirmed() {
 #[test]
 fn the_last_frame_comes_at_the_end_if_it_is_whole() {
     let a = frame(9, 0, 1);
-    assert_eq!(data(&run(&[&a]).0), a, "the only one");
+    assert_eq!(data(&run(&[&a]).0), a, "a single frame is emitted at the end");
     let (cuts, parser) = run(&[&a, &a, &a[..300]]);
     assert_eq!((data(&cuts), parser.skipped_bytes()), (a.repeat(2), 300));
     let mut parser = Mp3Parser::default();
@@ -117,7 +117,7 @@ fn tags_are_passed_over() {
         assert_eq!(parser.skipped_bytes() as usize, 2 * tag.len() + v1.len());
     }
     let endless = b"ID3\x04\x00\x00\x7f\x7f\x7f\x7f";
-    assert_eq!(data(&run(&[endless, &a, &a]).0), a.repeat(2), "a length that no tag has is not believed");
+    assert_eq!(data(&run(&[endless, &a, &a]).0), a.repeat(2), "a tag with an implausible length is ignored");
 }
 
 #[test]
@@ -158,3 +158,5 @@ proptest! {
         prop_assert_eq!(whole_parser.skipped_bytes() as usize + data(&whole).len(), stream.len());
     }
 }
+
+//~ pieces>chunks piece>chunk about>info_frame lengths_are_those_of_the_standard>frame_lengths_match_the_standard a_frame_comes_with_its_last_byte>frame_is_emitted_when_its_last_byte_arrives a_variable_bit_rate_is_not_told>variable_bit_rate_is_omitted_from_the_description garbage_is_passed_over_and_counted>garbage_is_skipped_and_counted another_rate_is_taken_once_it_is_confirmed>new_sample_rate_is_accepted_once_confirmed the_last_frame_comes_at_the_end_if_it_is_whole>finish_emits_the_last_frame_only_if_complete tags_are_passed_over>tags_are_skipped a_header_about_a_file_is_dropped>xing_info_and_vbri_frames_are_dropped

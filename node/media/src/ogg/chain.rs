@@ -10,27 +10,28 @@ use super::{
     page::{Marks, Page, pages},
 };
 
-/// Logical streams in a chain: sound, pictures, an index and some languages; Icecast's users have one or two.
+/// Limit on logical streams per chain: enough for audio, video, an index and some languages. Icecast users have one or
+/// two.
 pub(crate) const STREAMS_MAX: usize = 8;
-/// Header packets that are kept of one stream; FLAC may have as many metadata blocks as it likes.
+/// Limit on header packets per stream. FLAC allows any number of metadata blocks.
 const PACKETS_MAX: usize = 64;
-/// Vorbis' and Theora's third packet.
+/// Index of the setup packet in Vorbis and Theora.
 const SETUP_INDEX: usize = 2;
 /// FLAC's flag of the last metadata block (in each block's first byte).
 const FLAC_LAST: u8 = 0x80;
-/// The type of FLAC's block of comments, and where its first packet says how many follow.
+/// The type of FLAC's comment block, and the offset of the header count in the first packet.
 const FLAC_COMMENTS: u8 = 4;
 const FLAC_HEADER_COUNT: std::ops::Range<usize> = 7..9;
-/// Samples that a decoder of Opus leaves out at the start (RFC 7845 §5.1).
+/// Offset of the pre-skip field: the samples that an Opus decoder discards at the start (RFC 7845 §5.1).
 const OPUS_PRE_SKIP: std::ops::Range<usize> = 10..12;
-/// What one page holds, and what is kept of a header packet: beyond it are only pictures and padding.
+/// The largest page body. Header packets are truncated to this size, since only pictures and padding are larger.
 const PAGE_BODY_BYTES_MAX: usize = 255 * 255;
 
-/// A packet that stands among a stream's headers and is none.
+/// Error for a packet that should be a header packet but is not.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct NoHeader;
 
-/// A logical stream by its headers.
+/// A logical stream and its header packets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stream {
     pub(crate) serial: u32,
@@ -43,7 +44,7 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
-    /// From its BOS page.
+    /// Creates a stream from its BOS page.
     pub(crate) fn new(page: &Page) -> Self {
         let first = page.pieces().first().map_or(&[][..], |piece| piece.data).to_vec();
         let codec = Codec::of(&first);
@@ -52,7 +53,7 @@ impl Stream {
         Self { serial, codec, sequence, headers: vec![first], partial: Vec::new(), complete }
     }
 
-    /// Takes a page of the stream after its BOS page. What follows the headers on their last page is not looked at.
+    /// Adds a header page that follows the BOS page. Data after the last header packet is ignored.
     pub(crate) fn take(&mut self, page: &Page) -> Result<(), NoHeader> {
         self.sequence = page.marks.sequence;
         for piece in page.pieces() {
@@ -63,7 +64,7 @@ impl Stream {
                 self.partial.clear();
             }
             self.partial.extend_from_slice(piece.data);
-            // The title may stand after a cover.
+            // Keep more of the comment packet, because the title may follow cover art.
             self.partial.truncate(if self.headers.len() == 1 { super::HEADER_BYTES_MAX } else { PAGE_BODY_BYTES_MAX });
             if piece.ends {
                 self.take_packet()?;
@@ -80,7 +81,7 @@ impl Stream {
         let index = self.headers.len();
         let is_header = self.codec.is_header(index, &packet);
         if !is_header && matches!(self.codec, Codec::Flac { .. }) {
-            // Fewer metadata blocks than the first packet says, as GStreamer writes.
+            // GStreamer writes fewer metadata blocks than the first packet announces.
             self.complete = true;
             return Ok(());
         }
@@ -102,22 +103,22 @@ impl Stream {
         Ok(())
     }
 
-    /// Its header packets.
+    /// The header packets read so far.
     pub(crate) fn headers(&self) -> &[Vec<u8>] {
         &self.headers
     }
 
-    /// Whether all its headers are there.
+    /// Whether all header packets have been read.
     pub(crate) fn complete(&self) -> bool {
         self.complete
     }
 
-    /// Whether only its packets tell where its headers end.
+    /// Whether the end of the headers can be seen only from the packets that follow.
     pub(crate) fn open_ended(&self) -> bool {
         matches!(self.codec, Codec::Flac { .. }) || self.codec.more_headers().is_none()
     }
 
-    /// What a decoder is set up with; `None` where it is not known whether another stream's packets would do.
+    /// Returns the decoder setup, or `None` if compatibility with other streams cannot be determined.
     pub(crate) fn setup(&self) -> Option<Vec<u8>> {
         self.codec.setup(&self.headers)
     }
@@ -135,7 +136,7 @@ impl Stream {
         packet.get(skip..)
     }
 
-    /// `ARTIST - TITLE` of the comment header, or the one that is there (Vorbis I §5.2.1).
+    /// Returns `ARTIST - TITLE` from the comment header, or whichever of the two is set (Vorbis I §5.2.1).
     pub(crate) fn title(&self) -> Option<Title> {
         comments::title_of(self.comments()?)
     }
@@ -145,13 +146,13 @@ impl Stream {
         self.comments().is_some_and(comments::has_unsafe_title)
     }
 
-    /// Its header pages made anew, for the middle of a stream, with no other comment than this title and no pictures. `None` for what
-    /// is no sound.
+    /// Rebuilds the header pages for use in mid-stream, with `title` as the only comment and no pictures. Returns
+    /// `None` for a stream that is not audio.
     pub(crate) fn retitled(&self, title: &Title, serial: u32) -> Option<Vec<Bytes>> {
         let (mut first, mut rest) = (self.headers.first()?.clone(), self.headers.get(SETUP_INDEX..)?);
         let comments = comments::with_title(title);
         let second = match self.codec {
-            // With its framing bit.
+            // The final byte is the framing bit.
             Codec::Vorbis { .. } => [b"\x03vorbis", &comments[..], &[1]].concat(),
             Codec::Opus { .. } => {
                 first.get_mut(OPUS_PRE_SKIP)?.fill(0);
@@ -174,13 +175,13 @@ impl Stream {
     }
 }
 
-/// The streams of a header frame.
+/// Parses the logical streams of a header frame.
 pub(crate) fn streams(header: &Bytes) -> Vec<Stream> {
     let mut streams: Vec<Stream> = Vec::new();
     for page in pages(header) {
         let room = streams.len() < STREAMS_MAX;
         match streams.iter_mut().find(|stream| stream.serial == page.marks.serial) {
-            // What the parser let through has no bad headers; what another version let through may.
+            // This parser emits no invalid headers, but another version's parser might.
             Some(stream) => drop(stream.take(&page)),
             None if page.marks.bos && room => streams.push(Stream::new(&page)),
             None => {}
@@ -188,3 +189,5 @@ pub(crate) fn streams(header: &Bytes) -> Vec<Stream> {
     }
     streams
 }
+
+//~ NoHeader>InvalidHeader take>push_page take_packet>finish_packet piece>part room>has_room

@@ -1,4 +1,4 @@
-//! The codecs that Ogg carries: what their identification header says and how their granule positions count.
+//! Parses the identification headers and granule positions of the codecs that Ogg carries.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,14 +6,13 @@ use super::modes::Modes;
 
 /// Opus counts granule positions at this rate, whatever the source's rate was (RFC 7845 §4).
 const OPUS_HZ: u32 = 48_000;
-/// `OpusHead`'s pre-skip and input sample rate (RFC 7845 §5.1): they say how the start is played and what once was,
-/// not how packets are decoded.
+/// The pre-skip and input sample rate in `OpusHead` (RFC 7845 §5.1). Neither affects how packets are decoded.
 const OPUS_HEAD_IGNORED: std::ops::Range<usize> = 10..16;
-/// Where `STREAMINFO` starts in the first packet of FLAC in Ogg, after the mapping's head and the block's head.
+/// Offset of `STREAMINFO` in the first packet of Ogg FLAC, after the mapping header and the block header.
 const FLAC_AT_STREAMINFO: usize = 17;
 const US_PER_S: i128 = 1_000_000;
 
-/// What a logical stream carries.
+/// The codec of a logical stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Codec {
     Vorbis {
@@ -24,7 +23,7 @@ pub(crate) enum Codec {
     Opus {
         channels: u8,
     },
-    /// `packets` header packets after the first; `None` where the stream does not say.
+    /// `packets` is the number of header packets after the first, or `None` if the stream does not state it.
     Flac {
         rate: u32,
         channels: u8,
@@ -42,7 +41,7 @@ pub(crate) enum Codec {
         samples: u32,
         extra_packets: u32,
     },
-    /// No audio: an index of the other streams, over when the headers are.
+    /// An index of the other streams. It has no audio and ends with the headers.
     Skeleton,
     Unknown,
 }
@@ -56,12 +55,12 @@ fn be(data: &[u8], at: usize, len: usize) -> Option<u32> {
 }
 
 impl Codec {
-    /// From the packet on a stream's BOS page.
+    /// Identifies the codec from the packet on a stream's BOS page.
     pub(crate) fn of(packet: &[u8]) -> Self {
         Self::parse(packet).unwrap_or(Self::Unknown)
     }
 
-    /// From Vorbis' identification and setup headers.
+    /// Builds a Vorbis codec from its identification and setup headers.
     pub(crate) fn of_vorbis(first: &[u8], setup: &[u8]) -> Self {
         let mut codec = Self::of(first);
         if let Self::Vorbis { modes, .. } = &mut codec {
@@ -99,7 +98,7 @@ impl Codec {
         packet.starts_with(b"fishead\0").then_some(Self::Skeleton)
     }
 
-    /// Header packets after the first; `None` where only the packets tell.
+    /// The number of header packets after the first, or `None` if the stream does not state it.
     pub(crate) fn more_headers(&self) -> Option<u32> {
         match self {
             Self::Vorbis { .. } | Self::Theora { .. } => Some(2),
@@ -111,7 +110,7 @@ impl Codec {
         }
     }
 
-    /// Whether a packet that stands where the stream's `index`th header packet must be is one.
+    /// Whether `packet` is valid as the header packet at `index`.
     pub(crate) fn is_header(&self, index: usize, packet: &[u8]) -> bool {
         match (self, index) {
             (Self::Vorbis { .. }, 1) => packet.starts_with(b"\x03vorbis"),
@@ -125,7 +124,8 @@ impl Codec {
         }
     }
 
-    /// What has to be equal for a decoder to go on, from the stream's header packets; `None` where that is unknown.
+    /// Extracts the header bytes that must match for a decoder to continue. Returns `None` if they are unknown for this
+    /// codec.
     pub(crate) fn setup(&self, headers: &[Vec<u8>]) -> Option<Vec<u8>> {
         let first = headers.first()?;
         match self {
@@ -139,7 +139,7 @@ impl Codec {
             }
             Self::Flac { .. } => {
                 let mut info = first.get(FLAC_AT_STREAMINFO..FLAC_AT_STREAMINFO + 14)?.to_vec();
-                // Frame sizes go; of the last byte the upper half stays, the rest begins the count of samples.
+                // Clear the frame sizes, and the low half of the last byte, where the sample count begins.
                 info.get_mut(4..10)?.fill(0);
                 *info.get_mut(13)? &= 0xf0;
                 Some(info)
@@ -156,7 +156,7 @@ impl Codec {
         }
     }
 
-    /// Samples or pictures up to a granule position.
+    /// Converts a granule position to units: samples for audio, frames for video.
     pub(crate) fn units(&self, granule: i64) -> i64 {
         match self {
             Self::Theora { shift, .. } => (granule >> shift).saturating_add(granule & ((1 << shift) - 1)),
@@ -164,7 +164,7 @@ impl Codec {
         }
     }
 
-    /// A granule position so many samples or pictures later.
+    /// Advances a granule position by `units` samples or video frames.
     pub(crate) fn shifted(&self, granule: i64, units: i64) -> i64 {
         let out = match self {
             Self::Theora { shift, .. } => {
@@ -176,7 +176,7 @@ impl Codec {
         out.max(0)
     }
 
-    /// Units a second, as a fraction; `None` where the stream has no time.
+    /// Units per second as a fraction, or `None` if the stream has no timeline.
     fn rate(&self) -> Option<(i128, i128)> {
         match self {
             Self::Vorbis { rate, .. } | Self::Flac { rate, .. } | Self::Speex { rate, .. } => {
@@ -188,20 +188,21 @@ impl Codec {
         }
     }
 
-    /// The time of so many units in microseconds.
+    /// Converts units to microseconds.
     pub(crate) fn us_of(&self, units: i64) -> Option<i64> {
         let (num, den) = self.rate()?;
         i64::try_from(i128::from(units) * US_PER_S * den / num).ok()
     }
 
-    /// The units in so many microseconds.
+    /// Converts microseconds to units.
     pub(crate) fn units_in(&self, us: i64) -> Option<i64> {
         let (num, den) = self.rate()?;
         i64::try_from(i128::from(us) * num / (US_PER_S * den)).ok()
     }
 
-    /// Units that packets last, by their first bytes; after `before`, the last packet before them, where Vorbis needs
-    /// it: each packet there gives a quarter of its own block and of the one before (Vorbis I §4.3.8).
+    /// Computes the duration of packets, in units, from their first bytes. `before` is the block size of the preceding
+    /// Vorbis packet: each packet yields a quarter of its own block plus a quarter of the previous one (Vorbis I
+    /// §4.3.8).
     pub(crate) fn units_of(&self, heads: &[&[u8]], before: Option<u32>) -> i64 {
         match self {
             Self::Vorbis { modes, .. } => modes.samples(heads, before),
@@ -226,7 +227,7 @@ impl Codec {
         }
     }
 
-    /// For people: `vorbis 44100 Hz stereo`.
+    /// Returns a description such as `vorbis 44100 Hz stereo`.
     pub(crate) fn describe(&self) -> String {
         let sound = |name: &str, rate: u32, channels: u32| match channels {
             1 => format!("{name} {rate} Hz mono"),
@@ -264,10 +265,10 @@ fn opus_samples(head: &[u8]) -> i64 {
     frames * samples
 }
 
-/// Samples of a FLAC frame, by its head.
+/// Reads a FLAC frame's sample count from its header.
 fn flac_samples(head: &[u8]) -> i64 {
     let Some(code) = head.get(2).map(|byte| byte >> 4) else { return 0 };
-    // The number of the frame or sample is coded as UTF-8: its first byte says how long it is.
+    // The frame or sample number is coded like UTF-8, so its first byte gives its length.
     let number = head.get(4).map_or(1, |first| first.leading_ones().max(1) as usize);
     match code {
         1 => 192,
@@ -278,3 +279,5 @@ fn flac_samples(head: &[u8]) -> i64 {
         _ => 0,
     }
 }
+
+//~ is_sound>is_audio sound>audio

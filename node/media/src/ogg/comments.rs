@@ -1,4 +1,4 @@
-//! Vorbis comments (Vorbis I §5.2.1), in which Vorbis, Opus, Speex and FLAC have their titles.
+//! Reads and writes Vorbis comments (Vorbis I §5.2.1), which hold the title in Vorbis, Opus, Speex and FLAC.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ const VENDOR: &str = "autoradio";
 const ARTIST: &[u8] = b"artist=";
 const TITLE: &[u8] = b"title=";
 
-/// `ARTIST - TITLE`, or the one that is there.
+/// Returns `ARTIST - TITLE`, or whichever of the two is set.
 pub(crate) fn title_of(comments: &[u8]) -> Option<Title> {
     let last = |name| values(comments, name).last().map(|value| on_one_line(&value)).unwrap_or_default();
     let (artist, title) = (last(ARTIST), last(TITLE));
@@ -28,20 +28,20 @@ pub(super) fn has_unsafe_title(comments: &[u8]) -> bool {
 fn values<'a>(mut comments: &'a [u8], name: &'static [u8]) -> impl Iterator<Item = Cow<'a, str>> {
     let after_vendor = take_string(&mut comments).and_then(|_| comments.split_first_chunk());
     let (count, mut fields) = after_vendor.map_or((0, &[][..]), |(count, fields)| (u32::from_le_bytes(*count), fields));
-    // A count that is too large ends with the bytes.
+    // If the count is too large, iteration stops at the end of the data.
     (0..count).map_while(move |_| take_string(&mut fields)).filter_map(move |field| {
         let (start, value) = field.split_at_checked(name.len())?;
         start.eq_ignore_ascii_case(name).then(|| String::from_utf8_lossy(value))
     })
 }
 
-/// Comments that say this title and nothing else.
+/// Builds a comment block that holds only this title.
 pub(super) fn with_title(title: &Title) -> Vec<u8> {
     let string = |text: &str| [&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat();
     [string(VENDOR), 1u32.to_le_bytes().into(), string(&format!("TITLE={}", title.text()))].concat()
 }
 
-/// A string with its length in front.
+/// Consumes a length-prefixed string.
 fn take_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (len, after) = rest.split_first_chunk()?;
     let (text, after) = after.split_at_checked(usize::try_from(u32::from_le_bytes(*len)).ok()?)?;

@@ -20,7 +20,7 @@ const fn table() -> [u32; 256] {
     table
 }
 
-/// The checksum `crc` run on over `bytes`.
+/// Updates the running checksum `crc` with `bytes`.
 pub(super) fn update(crc: u32, bytes: &[u8]) -> u32 {
     // A u8 is always within the table.
     bytes.iter().fold(crc, |crc, byte| (crc << 8) ^ TABLE[usize::from((crc >> 24) as u8 ^ byte)])

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A mode in the setup header: block flag, window type, transform type, mapping.
+/// Size of a mode in the setup header: block flag, window type, transform type and mapping.
 const MODE_BITS: usize = 1 + 16 + 16 + 8;
-/// The count of modes less one stands before them in so many bits.
+/// Width of the field before the modes that holds their count minus one.
 const COUNT_BITS: usize = 6;
 const MODES_MAX: usize = 1 << COUNT_BITS;
 const MAPPINGS_MAX: u32 = 64;
 
-/// The two block sizes, and which mode has which; all modes have the long one while the setup header is unknown.
+/// The two block sizes and which one each mode uses. Until the setup header is read, all modes count as long.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Modes {
     short: u32,
@@ -25,12 +25,12 @@ fn bits(data: &[u8], at: usize, count: usize) -> Option<u32> {
 }
 
 impl Modes {
-    /// With the byte of the identification header that has both exponents.
+    /// Takes the byte of the identification header that holds both block size exponents.
     pub(super) fn new(blocks: u8) -> Self {
         Self { short: 1 << (blocks & 15), long: 1 << (blocks >> 4), is_long: Vec::new() }
     }
 
-    /// Reads the modes, which end the setup header, from its end: what is before them would take a whole decoder.
+    /// Reads the modes backwards from the end of the setup header. Parsing forwards would need most of a decoder.
     pub(super) fn read_setup(&mut self, setup: &[u8]) {
         let Some(last) = setup.iter().rposition(|byte| *byte != 0) else { return };
         // The framing bit is the last bit that is set.
@@ -51,14 +51,15 @@ impl Modes {
         self.is_long = found;
     }
 
-    /// The block size of a packet, by the mode that its first bits name.
+    /// Returns a packet's block size, from the mode number in its first bits.
     pub(super) fn block(&self, head: &[u8]) -> u32 {
         let width = self.is_long.len().checked_sub(1).and_then(usize::checked_ilog2).map_or(0, |log| log as usize + 1);
         let mode = bits(head, 1, width).map_or(0, |mode| mode as usize);
         if self.is_long.get(mode).copied().unwrap_or(true) { self.long } else { self.short }
     }
 
-    /// A packet of the longest block there is, in which no channel has anything (Vorbis I §4.3: the floor's first bit is 0).
+    /// Builds a packet of the longest block size in which all channels are unused (Vorbis I §4.3: the floor's first bit
+    /// is 0).
     pub(crate) fn silent_packet(&self) -> Option<Vec<u8>> {
         let width = self.is_long.len().checked_sub(1)?.checked_ilog2().map_or(0, |log| log + 1);
         let mode = self.is_long.iter().position(|is_long| *is_long);
@@ -68,7 +69,8 @@ impl Modes {
         Some(bits.to_le_bytes().to_vec())
     }
 
-    /// Samples that packets give after a packet of block size `before`; the first of a stream gives none.
+    /// Counts the samples that packets yield after a packet of block size `before`. A stream's first packet yields
+    /// none.
     pub(super) fn samples(&self, heads: &[&[u8]], before: Option<u32>) -> i64 {
         let (mut before, mut samples) = (before, 0);
         for head in heads {
@@ -79,3 +81,5 @@ impl Modes {
         samples
     }
 }
+
+//~ said>stated

@@ -14,36 +14,36 @@ const AT_SERIAL: usize = 14;
 const AT_SEQUENCE: usize = 18;
 const AT_CRC: usize = 22;
 const AT_SEGMENTS: usize = 26;
-/// A segment of this length says that its packet goes on in the next one.
+/// A segment of this length means that its packet continues in the next segment.
 const LACING_OPEN: u8 = 255;
 
 const CONTINUED: u8 = 1;
 const BOS: u8 = 2;
 const EOS: u8 = 4;
 
-/// What stands at the start of a buffer.
+/// The result of looking for a page at the start of a buffer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Found {
-    /// A whole page of so many bytes.
+    /// A complete page of this length.
     Page(usize),
-    /// So many bytes that are no part of a page.
+    /// This many bytes that belong to no page.
     Junk(usize),
-    /// What may become a page with more bytes.
+    /// A possible page that needs more bytes.
     Incomplete,
 }
 
-/// What changes when a page is made anew.
+/// The header fields that can change when a page is rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marks {
     pub(crate) bos: bool,
     pub(crate) eos: bool,
-    /// The granule position as it stands; -1 where no packet ends.
+    /// The raw granule position, which is -1 if no packet ends on the page.
     pub(crate) granule: i64,
     pub(crate) serial: u32,
     pub(crate) sequence: u32,
 }
 
-/// A whole page; only made from bytes that `measure` has found to be one.
+/// A complete page. Its length has been checked against its segment table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Page {
     pub(crate) data: Bytes,
@@ -65,7 +65,7 @@ fn field<const N: usize>(data: &[u8], at: usize) -> Option<[u8; N]> {
     data.get(at..at + N)?.try_into().ok()
 }
 
-/// How long the page at the start is by its segment table, where it is all there.
+/// Computes the length of the page at the start of `data`. Returns `None` if the segment table is incomplete.
 fn measure(data: &[u8]) -> Option<usize> {
     let segments = usize::from(*data.get(AT_SEGMENTS)?);
     let table = data.get(HEAD_BYTES..HEAD_BYTES + segments)?;
@@ -78,7 +78,7 @@ fn checksum(page: &[u8]) -> Option<u32> {
     Some(crc::update(crc::update(crc::update(0, before), &[0; 4]), after))
 }
 
-/// Looks at the start of a buffer; a page whose checksum is wrong is junk up to the next capture pattern.
+/// Looks for a page at the start of `data`. A page with a wrong checksum counts as junk up to the next capture pattern.
 pub(crate) fn find(data: &[u8]) -> Found {
     let prefix = data.len().min(CAPTURE.len());
     if data.get(..prefix) != CAPTURE.get(..prefix) {
@@ -97,7 +97,7 @@ pub(crate) fn find(data: &[u8]) -> Found {
     }
 }
 
-/// The bytes before what may be the next page at or after `from`.
+/// Returns the offset of the next possible page start at or after `from`.
 fn junk(data: &[u8], from: usize) -> usize {
     (from..data.len()).find(|at| data.get(*at..).is_some_and(starts_page)).unwrap_or(data.len())
 }
@@ -108,7 +108,7 @@ fn starts_page(data: &[u8]) -> bool {
 }
 
 impl Page {
-    /// The page that `data` is; `None` where it is none.
+    /// Parses `data` as exactly one page.
     pub(crate) fn new(data: Bytes) -> Option<Self> {
         if measure(&data)? != data.len() || !data.starts_with(CAPTURE) {
             return None;
@@ -124,7 +124,7 @@ impl Page {
         Some(Self { continued: flags & CONTINUED != 0, marks, data })
     }
 
-    /// A page of whole packets, which are short and few.
+    /// Builds a page from complete packets, which must fit into 255 segments.
     pub(crate) fn of(granule: i64, serial: u32, sequence: u32, packets: &[&[u8]]) -> Self {
         let lacing: Vec<u8> = packets
             .iter()
@@ -138,17 +138,18 @@ impl Page {
 
     fn laced(continued: bool, marks: Marks, lacing: &[u8], body: &[&[u8]]) -> Self {
         let mut data = BytesMut::zeroed(HEAD_BYTES);
-        data.get_mut(..CAPTURE.len()).expect("a head is longer").copy_from_slice(CAPTURE);
-        *data.get_mut(AT_SEGMENTS).expect("a head is longer") = u8::try_from(lacing.len()).unwrap_or(u8::MAX);
+        data.get_mut(..CAPTURE.len()).expect("the field is within the header").copy_from_slice(CAPTURE);
+        *data.get_mut(AT_SEGMENTS).expect("the field is within the header") =
+            u8::try_from(lacing.len()).unwrap_or(u8::MAX);
         data.extend_from_slice(lacing);
         body.iter().for_each(|piece| data.extend_from_slice(piece));
-        // Other marks than its own, so that the checksum is made.
+        // Start from different fields, so that `with` writes the header and its checksum.
         let unmarked = Marks { bos: !marks.bos, ..marks };
         let data = Self { data: data.freeze(), continued, marks: unmarked }.with(marks);
         Self { data, continued, marks }
     }
 
-    /// The granule position; `None` where no packet ends on the page (-1), or where it makes no sense.
+    /// The granule position, or `None` if it is negative. -1 means that no packet ends on the page.
     pub(crate) fn granule(&self) -> Option<i64> {
         Some(self.marks.granule).filter(|granule| *granule >= 0)
     }
@@ -158,7 +159,7 @@ impl Page {
         self.data.get(HEAD_BYTES..HEAD_BYTES + segments).unwrap_or(&[])
     }
 
-    /// Whether the last packet goes on in the next page.
+    /// Whether the last packet continues on the next page.
     pub(crate) fn open(&self) -> bool {
         self.lacing().last() == Some(&LACING_OPEN)
     }
@@ -180,8 +181,8 @@ impl Page {
         pieces
     }
 
-    /// Two pages in its place, the first with so many packets and this granule position. The second has its sequence number, so the first
-    /// has the one before. `None` unless a packet ends on each.
+    /// Splits the page after `packets` packets. The first half gets `granule` and the previous sequence number, and the
+    /// second half keeps this page's number. Returns `None` unless a packet ends on each half.
     pub(crate) fn split(&self, packets: usize, granule: i64) -> Option<[Self; 2]> {
         let lacing = self.lacing();
         let mut ends = (1..).zip(lacing).filter(|(_, segment)| **segment != LACING_OPEN).map(|(end, _)| end);
@@ -196,7 +197,7 @@ impl Page {
         ])
     }
 
-    /// The page with other marks and its checksum made anew; the same bytes where nothing changes.
+    /// Returns the page's bytes with new header fields and checksum. Does not copy if the fields are unchanged.
     pub(crate) fn with(&self, marks: Marks) -> Bytes {
         if marks == self.marks {
             return self.data.clone();
@@ -204,19 +205,19 @@ impl Page {
         let mut data = BytesMut::from(&self.data[..]);
         let flags = u8::from(self.continued) * CONTINUED + u8::from(marks.bos) * BOS + u8::from(marks.eos) * EOS;
         let mut put = |at: usize, bytes: &[u8]| {
-            data.get_mut(at..at + bytes.len()).expect("a page has a whole head").copy_from_slice(bytes);
+            data.get_mut(at..at + bytes.len()).expect("a page has a complete header").copy_from_slice(bytes);
         };
         put(AT_FLAGS, &[flags]);
         put(AT_GRANULE, &marks.granule.to_le_bytes());
         put(AT_SERIAL, &marks.serial.to_le_bytes());
         put(AT_SEQUENCE, &marks.sequence.to_le_bytes());
-        let crc = checksum(&data).expect("a page has a whole head");
-        data.get_mut(AT_CRC..AT_SEGMENTS).expect("a page has a whole head").copy_from_slice(&crc.to_le_bytes());
+        let crc = checksum(&data).expect("a page has a complete header");
+        data.get_mut(AT_CRC..AT_SEGMENTS).expect("a page has a complete header").copy_from_slice(&crc.to_le_bytes());
         data.freeze()
     }
 }
 
-/// The pages in the bytes of a frame; ends at what is no page.
+/// Parses the pages of a frame, stopping at the first invalid one.
 pub(crate) fn pages(data: &Bytes) -> Vec<Page> {
     let (mut pages, mut rest) = (Vec::new(), data.clone());
     while let Some(page) = measure(&rest).filter(|len| *len <= rest.len()).and_then(|len| Page::new(rest.split_to(len)))
@@ -226,8 +227,8 @@ pub(crate) fn pages(data: &Bytes) -> Vec<Page> {
     pages
 }
 
-/// The packets that end on `pages`, each as far as it is on the page on which it starts: enough for what a packet's
-/// first bytes say of its length. A packet that starts before `pages` is empty.
+/// For each packet that ends on `pages`, returns the part on its first page, which is enough to compute its duration.
+/// The result is empty for a packet that starts before `pages`.
 pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a [u8]> {
     let (mut heads, mut head): (Vec<&[u8]>, &[u8]) = (Vec::new(), &[]);
     for piece in pages.flat_map(Page::pieces) {
@@ -241,7 +242,7 @@ pub(crate) fn packet_heads<'a>(pages: impl Iterator<Item = &'a Page>) -> Vec<&'a
     heads
 }
 
-/// The whole packets of one stream in the bytes of a frame.
+/// Returns the complete packets of one logical stream in a frame.
 pub(crate) fn packets(data: &Bytes, serial: u32) -> Vec<Bytes> {
     let (mut packets, mut begun) = (Vec::new(), None::<Vec<u8>>);
     for page in pages(data).iter().filter(|page| page.marks.serial == serial) {
@@ -259,3 +260,5 @@ pub(crate) fn packets(data: &Bytes, serial: u32) -> Vec<Bytes> {
     }
     packets
 }
+
+//~ Found>PageMatch Marks>PageFields Piece>PacketPart pieces>packet_parts piece>part open>ends_mid_packet begun>partial

@@ -1,11 +1,11 @@
-//! Pages made by hand, and any bytes.
+//! Tests with hand-built pages and with arbitrary bytes.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 
 use super::*;
 
-/// A page; `granule` -1 says that no packet ends on it. Each packet is shorter than 64 KiB in all.
+/// Builds a page. A `granule` of -1 means that no packet ends on it. The packets must total less than 64 KiB.
 pub(crate) fn page(flags: u8, granule: i64, serial: u32, sequence: u32, packets: &[&[u8]]) -> Bytes {
     let mut lacing = Vec::new();
     for packet in packets {
@@ -23,7 +23,7 @@ fn raw_page(flags: u8, granule: i64, serial: u32, sequence: u32, lacing: &[u8], 
     data.extend_from_slice(lacing);
     data.extend_from_slice(body);
     let page = Page::new(data.freeze()).unwrap();
-    // Other marks than any that are asked for, so that the checksum is made.
+    // `with` computes the checksum only if the fields differ.
     let marks = Marks { bos: flags & 2 != 0, eos: flags & 4 != 0, granule, serial, sequence };
     assert_ne!(marks, page.marks);
     page.with(marks)
@@ -42,7 +42,7 @@ pub(crate) fn opus_tags(title: &str) -> Vec<u8> {
 /// An Opus packet of 20 ms.
 pub(crate) const OPUS_20_MS: &[u8] = &[0xfc, 1, 2, 3];
 
-/// A chain with so many pages of audio of 100 ms.
+/// Builds a chain with `pages` audio pages of 100 ms each.
 pub(crate) fn opus(serial: u32, title: &str, pages: u32) -> Bytes {
     let mut data = BytesMut::new();
     data.extend_from_slice(&page(2, 0, serial, 0, &[&opus_head(2, 56)]));
@@ -198,7 +198,7 @@ fn flac_headers_end_with_the_first_audio_frame() {
     assert_eq!(parser.describe(), "ogg flac 44100 Hz stereo");
 }
 
-/// A song with a cover of a megabyte was not heard at all.
+/// Large cover art must not prevent a song from playing.
 #[test]
 fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
     for (cover_pages, is_kept) in [(22, true), (40, false)] {
@@ -217,3 +217,5 @@ fn a_cover_passes_and_one_that_is_too_large_is_left_out() {
         assert_eq!(streams(&cuts[0].data)[0].title(), Some("Song".into()));
     }
 }
+
+//~ a_bad_page_is_passed_over_and_counted>corrupt_page_is_skipped_and_counted headers_have_a_bound>header_size_is_bounded any_split_gives_the_same>any_split_gives_the_same_cuts any_bytes_are_borne>arbitrary_bytes_are_emitted_or_skipped a_cover_passes_and_one_that_is_too_large_is_left_out>cover_art_is_kept_unless_too_large

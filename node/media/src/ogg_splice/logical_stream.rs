@@ -1,4 +1,4 @@
-//! One logical stream of the chain in force: how the source's pages become those of the log.
+//! Maps the pages of one logical Ogg stream from the source's numbering to the log's.
 
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -9,43 +9,43 @@ use crate::{
     ogg::{Codec, Marks, Page, Stream, packet_heads},
 };
 
-/// What a chain's first page plays. Measured with VLC 3.0: with one packet its clock is set back as often as not, and a second of the
-/// programme is dropped.
+/// Duration of a chain's first page. Measured with VLC 3.0: with a single packet, VLC resets its clock about half the
+/// time and drops a second of audio.
 const OPENING_US: i64 = 150_000;
 
-/// One logical stream, as it comes in and as it goes out.
+/// The rewriting state of one logical stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Lane {
-    /// Its headers, those that the source sent last.
+    /// The headers that the source sent most recently.
     stream: Stream,
     pub(super) serial_in: u32,
     pub(super) serial_out: u32,
-    /// What is added to the source's page sequence numbers; known from the first page. A page that the source left
-    /// out is missing in what goes out too.
+    /// Added to the source's page sequence numbers, and set by the first page. Gaps in the source's numbering are
+    /// preserved.
     sequence_offset: Option<u32>,
-    /// The next page's number as it goes out.
+    /// The sequence number of the next output page.
     next_sequence: u32,
-    /// The last granule position that went out.
+    /// The granule position of the last output page.
     end: Option<i64>,
-    /// The block size of the last packet that went out, for Vorbis.
+    /// For Vorbis, the block size of the last output packet.
     last_block: Option<u32>,
-    /// What is added to the source's granule positions, in samples or pictures; known from the first one.
+    /// Added to the source's granule positions, in samples or video frames. Set by the first granule position.
     offset: Option<i64>,
-    /// Where the source's first packet begins, in samples or pictures.
+    /// Start of the source's first packet, in samples or video frames.
     start: Option<i64>,
-    /// Where a chain of several streams goes on, and what time of the source's that is.
+    /// For a chain of several streams: the output time at which all continue, and the matching source time.
     common_end_us: Option<i64>,
     origin_us: Option<i64>,
 }
 
 impl Lane {
-    /// A stream that the log has.
+    /// Creates the state for a stream that is already in the log.
     pub(super) fn in_log(stream: Stream) -> Self {
         let serial = stream.serial;
         Self::begin(stream, serial)
     }
 
-    /// A stream whose headers are sent.
+    /// Creates the state for a new stream whose headers are sent to listeners.
     pub(super) fn begin(stream: Stream, serial_out: u32) -> Self {
         Self {
             serial_in: stream.serial,
@@ -62,7 +62,7 @@ impl Lane {
         }
     }
 
-    /// Whether a stream is an index of the others, which has no audio to go on.
+    /// Whether a stream is a Skeleton index, which has no audio to continue.
     pub(super) fn indexes(stream: &Stream) -> bool {
         stream.codec == Codec::Skeleton
     }
@@ -71,13 +71,13 @@ impl Lane {
         Self::indexes(&self.stream)
     }
 
-    /// Whether a decoder of this stream can go on with another one's packets.
+    /// Whether a decoder of this stream can continue with the packets of `stream`.
     pub(super) fn continues(&self, stream: &Stream, with_comments: bool) -> bool {
         let setup = self.stream.setup();
         setup.is_some() && setup == stream.setup() && (!with_comments || self.stream.comments() == stream.comments())
     }
 
-    /// The lane with the new stream in it.
+    /// Returns the state for continuing this output stream with `stream` as its input.
     pub(super) fn go_on(&self, stream: &Stream) -> Self {
         Self {
             serial_in: stream.serial,
@@ -91,7 +91,7 @@ impl Lane {
         }
     }
 
-    /// Goes on as a new stream with this title; gives its header pages.
+    /// Restarts the output as a new stream with this title, and returns its header pages.
     pub(super) fn retitle(&mut self, title: &Title, serial_out: u32) -> Option<Vec<Bytes>> {
         let pages = self.stream.retitled(title, serial_out)?;
         (self.serial_out, self.sequence_offset, self.next_sequence) = (serial_out, None, pages.len() as u32);
@@ -99,12 +99,13 @@ impl Lane {
         Some(pages)
     }
 
-    /// Has the next page's sound begin at 0.
+    /// Makes the next page's audio start at time 0.
     pub(super) fn restart_time(&mut self) {
         (self.end, self.last_block, self.offset, self.start) = (None, None, None, None);
     }
 
-    /// Two pages in place of the first with sound, of which the first is short: VLC is silent for as long as a chain's first page plays.
+    /// Splits the first audio page so that the chain starts with a short page. VLC is silent for the duration of a
+    /// chain's first page.
     pub(super) fn opening(&mut self, page: &Page) -> Option<[Page; 2]> {
         if self.end.is_some() || page.marks.serial != self.serial_in || page.marks.eos {
             return None;
@@ -121,7 +122,7 @@ impl Lane {
         Some(two)
     }
 
-    /// An empty page that ends the stream, if it had sound.
+    /// Builds an empty EOS page. Returns `None` if the stream has had no audio.
     pub(super) fn last_page(&self) -> Option<Cut> {
         let page = Page::of(self.end?, self.serial_out, self.next_sequence, &[]);
         Some(Cut { kind: FrameKind::Continue, duration_us: 0, data: page.with(Marks { eos: true, ..page.marks }) })
@@ -131,7 +132,7 @@ impl Lane {
         self.end.map_or(0, |end| self.stream.codec.units(end))
     }
 
-    /// Where several streams go on together, so that sound and pictures stay in step: where the longest one ends.
+    /// Returns the end of the longest stream. All streams continue from there, to keep audio and video in sync.
     pub(super) fn common_end_us(lanes: &[Self]) -> Option<i64> {
         let ends = || lanes.iter().filter_map(|lane| lane.stream.codec.us_of(lane.end_units()));
         ends().max().filter(|_| lanes.len() > 1)
@@ -141,7 +142,7 @@ impl Lane {
         self.common_end_us = common_end_us;
     }
 
-    /// Learns from the log's pages of this stream where it ends.
+    /// Updates the stream's end from its pages in the log.
     pub(super) fn observe(&mut self, pages: &[&Page]) {
         if let Some(last) = pages.last() {
             self.next_sequence = last.marks.sequence.wrapping_add(1);
@@ -151,7 +152,7 @@ impl Lane {
         self.last_block = packet_heads(pages.iter().copied()).last().and_then(block).or(self.last_block);
     }
 
-    /// Learns from the source's first granule position where its stream starts: so many packets before.
+    /// Computes the source's start time: its first granule position minus the duration of the packets up to it.
     pub(super) fn start(&mut self, pages: &[&Page]) {
         let Some(at) = pages.iter().position(|page| page.granule().is_some()) else { return };
         if self.offset.is_some() || self.start.is_some() {
@@ -160,25 +161,26 @@ impl Lane {
         let codec = &self.stream.codec;
         let heads = packet_heads(pages.iter().take(at + 1).copied());
         let units = pages.get(at).and_then(|page| page.granule()).map_or(0, |granule| codec.units(granule));
-        // A first page whose packets last longer than it says has samples cut away: it starts at 0.
+        // If the packets last longer than the granule position, the page trims samples and the stream starts at 0.
         let start = units.saturating_sub(codec.units_of(&heads, None)).max(0);
-        // By the source's count its first Vorbis packet gives no samples; after the last packet of before it does.
+        // The source counts no samples for its first Vorbis packet, but after a splice that packet overlaps the
+        // previous one.
         let overlap = heads.get(..1).map_or(0, |first| codec.units_of(first, self.last_block));
         let extra = if codec.block(&[]).is_some() { overlap } else { 0 };
         self.start = Some(start.saturating_sub(extra));
     }
 
-    /// When the source's stream starts, by its own count; `None` until that is to be known.
+    /// The source's start time on its own timeline, or `None` if not yet known.
     pub(super) fn start_us(&self) -> Option<i64> {
         self.start.and_then(|start| self.stream.codec.us_of(start))
     }
 
-    /// Sets what time of the source's it is that the common end stands for.
+    /// Sets the source time that corresponds to the common end.
     pub(super) fn set_origin(&mut self, us: i64) {
         self.origin_us.get_or_insert(us);
     }
 
-    /// Fixes the offset, once it can be.
+    /// Computes the granule offset as soon as the source's start time is known.
     pub(super) fn settle(&mut self) {
         let (None, Some(start)) = (self.offset, self.start) else { return };
         let codec = &self.stream.codec;
@@ -191,13 +193,13 @@ impl Lane {
         self.offset = Some(together.map_or(own, |together| together.max(own)));
     }
 
-    /// A header page as it goes out.
+    /// Rewrites a header page for output.
     pub(super) fn header_page(&self, page: &Page) -> Bytes {
         let eos = page.marks.eos && self.is_index();
         page.with(Marks { serial: self.serial_out, eos, ..page.marks })
     }
 
-    /// A page of audio as it goes out.
+    /// Rewrites an audio page for output.
     pub(super) fn page(&mut self, page: &Page) -> Bytes {
         let offset = self.next_sequence.wrapping_sub(page.marks.sequence);
         let sequence = page.marks.sequence.wrapping_add(*self.sequence_offset.get_or_insert(offset));
@@ -212,9 +214,11 @@ impl Lane {
         let codec = &self.stream.codec;
         let out = codec.shifted(granule, self.offset.unwrap_or(0));
         let Some(end) = self.end.filter(|_| page.marks.eos) else { return out };
-        // The last page's granule position may cut samples away; without the EOS flag nobody would cut them.
+        // An EOS page's granule position may trim samples. Without the flag, decoders play them, so count them in full.
         let full =
             codec.units(end).saturating_add(codec.units_of(&packet_heads(std::iter::once(page)), self.last_block));
         codec.shifted(out, full.saturating_sub(codec.units(out)).max(0))
     }
 }
+
+//~ Lane>LogicalStream go_on>continue_with indexes>is_skeleton opening>split_first_page settle>compute_offset least_units>min_units

@@ -1,4 +1,4 @@
-//! Epochs of streams made by hand.
+//! Splices epochs of hand-built Ogg streams.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -13,7 +13,7 @@ use crate::{
 
 const MIME: &str = "application/ogg";
 
-/// Appends an epoch, but its last `cut` frames.
+/// Appends an epoch without its last `cut` frames.
 fn epoch(log: &mut MountLog, data: &Bytes, cut: usize) -> (Option<Joint>, Vec<Frame>) {
     let number = log.newest().map_or(1, |newest| newest.epoch + 1);
     let mut splicer = Splicer::new(number, MIME, log);
@@ -57,7 +57,7 @@ fn a_title_within_an_epoch_begins_a_chain_and_the_same_one_does_not() {
     assert_eq!(kinds, [true, false, false, false, false, false, true, false, false]);
 }
 
-/// VLC was silent for a second after each title.
+/// With a long first page, VLC is silent for a second after each title.
 #[test]
 fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
     let mut log = log();
@@ -67,7 +67,7 @@ fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
     let of_b = all_pages(&log).into_iter().filter(|page| page.marks.serial == 8).skip(2);
     let seen: Vec<_> = of_b.map(|page| (page.marks.sequence, page.marks.granule, page.pieces().len())).collect();
     assert_eq!(seen, [(2, 7_680, 8), (3, 48_000, 42), (4, 96_000, 50)]);
-    // The parser takes only pages whose checksum is right.
+    // The parser accepts only pages with a correct checksum.
     let whole: Bytes = log.frames().flat_map(|frame| frame.data.to_vec()).collect::<Vec<_>>().into();
     assert_eq!(cuts(&whole).iter().map(|cut| cut.data.len()).sum::<usize>(), whole.len());
 }
@@ -102,7 +102,7 @@ proptest! {
             prop_assert!(!page.marks.eos);
             prop_assert_eq!(page.marks.bos, index == 0);
         }
-        // The parser takes only pages whose checksum is right.
+        // The parser accepts only pages with a correct checksum.
         let whole: Bytes = log.frames().flat_map(|frame| frame.data.to_vec()).collect::<Vec<_>>().into();
         prop_assert_eq!(cuts(&whole).iter().map(|cut| cut.data.len()).sum::<usize>(), whole.len());
     }
@@ -119,3 +119,5 @@ proptest! {
         }
     }
 }
+
+//~ an_encoder_that_is_under_way_goes_on_at_the_end>already_running_encoder_continues_at_the_log_end epochs_run_on>epochs_form_one_continuous_stream any_header_and_pages_are_borne>arbitrary_headers_and_pages_never_panic

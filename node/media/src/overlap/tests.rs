@@ -6,7 +6,7 @@ use crate::{
 
 const NOW: Duration = Duration::ZERO;
 
-/// A frame of MP3 that is not like others; of number 0 all are alike.
+/// Builds an MP3 frame that contains `number`. Repeating number 0 stands in for silence.
 fn mp3(number: u32) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0x44][..], &number.to_be_bytes(), &[0x55; 409]].concat()
 }
@@ -22,7 +22,7 @@ fn cuts(content_type: &str, data: &Bytes) -> Vec<Cut> {
     cuts
 }
 
-/// A log as a source leaves it.
+/// Builds a log with one epoch per connection.
 fn log(content_type: &str, connections: &[Bytes]) -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
     for (epoch, data) in (1..).zip(connections) {
@@ -59,7 +59,7 @@ fn silence_says_nothing_of_the_place_and_is_not_heard_twice() {
     let mut overlap = Overlap::new("audio/mpeg", &log);
     let new = overlap.push(cuts("audio/mpeg", &stream((40..=50).chain(silence).chain(51..=60))), NOW);
     assert_eq!(numbers(&new), (51..=60).collect::<Vec<_>>());
-    // All that was heard lately is silence: there is no place to be found, and nothing to be lost.
+    // A log of only silence has no position to match, so nothing is dropped.
     let log = self::log("audio/mpeg", &[stream([0; 50])]);
     let new = Overlap::new("audio/mpeg", &log).push(cuts("audio/mpeg", &stream([0, 0, 1])), NOW);
     assert_eq!(numbers(&new), [0, 0, 1]);
@@ -75,7 +75,7 @@ fn a_gap_is_a_gap_and_costs_half_a_second() {
     assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(1..=2)), SURE)), [1, 2]);
 }
 
-/// A fallback was heard meanwhile, or the connection before this one had lost something.
+/// This happens if a fallback played in between, or if the previous connection lost audio.
 #[test]
 fn the_logs_end_need_not_be_there() {
     let log = log("audio/mpeg", &[stream(1..=50), stream(1_000..=1_020)]);
@@ -93,7 +93,7 @@ fn who_is_far_behind_is_heard_in_the_end() {
         let came = cuts("audio/mpeg", &stream(from..from + 38));
         heard.extend(overlap.push(came, Duration::from_millis(second * 400)));
     }
-    assert_eq!(heard.len(), 0, "all that came within the limit was heard before");
+    assert_eq!(heard.len(), 0, "all frames before the timeout are duplicates");
     assert!(overlap.push(cuts("audio/mpeg", &stream(252..=253)), LIMIT).is_empty());
     assert_eq!(numbers(&overlap.push(cuts("audio/mpeg", &stream(254..=255)), LIMIT)), [254, 255]);
 }
@@ -138,7 +138,7 @@ fn blocks_of_webm_are_known_by_their_ends() {
     let mut new = overlap.push(cuts("audio/webm", &stream(15, 25)), NOW);
     new.extend(overlap.finish());
     let sound: u64 = new.iter().map(|cut| u64::from(cut.duration_us)).sum();
-    assert!((4_900_000..=5_300_000).contains(&sound), "{sound} of 5 s that are new");
+    assert!((4_900_000..=5_300_000).contains(&sound), "expected 5 s of new audio, got {sound} µs");
 }
 
 #[test]
@@ -147,10 +147,12 @@ fn nothing_is_held_after_another_codec_or_where_nothing_was() {
     for log in [MountLog::new(LogLimits::default()), log("application/x-strange", &[stream(1..=3)])] {
         assert_eq!(Overlap::new("audio/mpeg", &log).push(frames.clone(), NOW), frames);
     }
-    // What was on air before it counts no more.
+    // Audio from before the other codec is not matched.
     let mut log = log("audio/mpeg", &[stream(1..=50)]);
     log.begin_epoch(EpochStart { epoch: 9, content_type: "audio/x-other".into(), continues: None }).unwrap();
     let position = Position { epoch: 9, seq: 0 };
     log.append(Frame { position, kind: FrameKind::Join, duration_us: 0, data: Bytes::from_static(b"x") }).unwrap();
     assert_eq!(Overlap::new("audio/mpeg", &log).push(frames.clone(), NOW), frames);
 }
+
+//~ heard>played came>arrived sound>audio what_was_heard_is_left_out_and_nothing_more>exactly_the_duplicate_audio_is_dropped silence_says_nothing_of_the_place_and_is_not_heard_twice>silence_is_neither_matched_nor_repeated a_gap_is_a_gap_and_costs_half_a_second>stream_without_overlap_passes_after_half_a_second the_logs_end_need_not_be_there>overlap_need_not_include_the_log_end who_is_far_behind_is_heard_in_the_end>lagging_server_is_played_after_the_timeout pages_are_known_by_their_packets>ogg_pages_are_matched_by_their_packets blocks_of_webm_are_known_by_their_ends>webm_blocks_are_matched_by_their_ends nothing_is_held_after_another_codec_or_where_nothing_was>nothing_is_buffered_after_another_codec_or_an_empty_log

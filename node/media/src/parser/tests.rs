@@ -40,3 +40,5 @@ fn a_known_codec_says_what_it_is() {
     assert_eq!(cuts.len(), 2);
     assert_eq!((parser.describe().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz mono 128 kbit/s", 2));
 }
+
+//~ a_known_codec_says_what_it_is>known_codec_is_described

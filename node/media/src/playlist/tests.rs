@@ -50,3 +50,5 @@ fn a_url_keeps_to_its_line() {
     assert_eq!(list.lines().filter(|line| line.starts_with("File")).count(), 1);
     assert_eq!(m3u("t", &[]), "#EXTM3U\n");
 }
+
+//~ a_url_keeps_to_its_line>url_cannot_inject_a_line

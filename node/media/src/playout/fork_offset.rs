@@ -9,7 +9,8 @@ const OFFSET_US_MAX: i64 = 3 * TOLERANCE_US;
 
 /// How much more audio this node's listeners have received than its clock shows, in microseconds.
 ///
-/// A node adopts its upstream's lead. After a fork that is not its listeners' lead, and the differences of several forks would add up.
+/// A node adopts its upstream's lead. After a fork its listeners have a different lead, and the differences from
+/// several forks would add up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForkOffset(i64);
 
@@ -33,7 +34,7 @@ impl ForkOffset {
         Some(start_lead_us.saturating_sub(lead_us)).filter(|gap_us| *gap_us > TOLERANCE_US).map(duration)
     }
 
-    /// Adopts the lead of such a batch after it was appended, and remembers the difference.
+    /// Adopts the lead of an appended batch that did not continue the log, and remembers the difference.
     pub fn adopt(&mut self, clock: &mut PlayoutClock, now: Duration, lead_us: i64) {
         let offset_us = self.lead_us(*clock, now).map_or(0, |own| own.saturating_sub(lead_us));
         self.0 = if (-OFFSET_US_MAX..=OFFSET_US_MAX).contains(&offset_us) { offset_us } else { 0 };
@@ -50,7 +51,7 @@ mod tests {
     const BUFFER: PlayerBuffer =
         PlayerBuffer { least: Duration::from_secs(5), most: Duration::from_secs(5), frame: Duration::ZERO };
 
-    /// A node whose own side had this lead at each of two forks, while the other side had none.
+    /// Simulates a node that had this lead at each of two forks, while the other side had a lead of zero.
     fn at_second_fork(lead_us: i64) -> (ForkOffset, PlayoutClock) {
         let (mut offset, mut clock) = (ForkOffset::default(), PlayoutClock::default());
         clock.set_lead(NOW, lead_us);

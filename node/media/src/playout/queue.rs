@@ -4,20 +4,20 @@ use std::collections::VecDeque;
 
 use crate::{Cut, FrameKind, Numbered, Piece};
 
-/// The cost of a piece besides its bytes, so that empty pieces are bounded too.
+/// Bookkeeping cost per item, so that the number of empty items is bounded too.
 const OVERHEAD_BYTES: usize = size_of::<Numbered>();
 
-/// A queue of pieces that can be shortened at the front without losing the headers or the title in force.
+/// A queue of stream items that can be trimmed at the front without losing the current headers or title.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     pieces: VecDeque<Numbered>,
     audio_us: i64,
     bytes: usize,
-    /// The headers in force at the front.
+    /// The headers in effect at the front of the queue.
     header: Option<Piece>,
     /// The newest title that was dropped.
     title: Option<Piece>,
-    /// [`Numbered::next`] of the last piece that left the queue.
+    /// [`NumberedItem::next`] of the last item that left the queue.
     next: u64,
 }
 
@@ -50,7 +50,7 @@ impl Queue {
         self.pieces.iter().any(|piece| matches!(kind(piece), Some(FrameKind::Join | FrameKind::Header)))
     }
 
-    /// Whether other audio can be inserted before the first piece.
+    /// Whether other audio can be inserted before the first item.
     pub(super) fn starts_at_join_point(&self) -> bool {
         self.front().is_some_and(|piece| kind(piece) == Some(FrameKind::Join))
     }
@@ -71,14 +71,15 @@ impl Queue {
         Some(piece)
     }
 
-    /// Drops the first piece.
+    /// Drops the first item.
     pub(super) fn discard(&mut self) {
         if let Some(Numbered { piece: title @ Piece::Title(_), .. }) = self.pop() {
             self.title = Some(title);
         }
     }
 
-    /// Drops the pieces before the newest join point that has at least `keep_us` from it to the end. Returns whether there were any.
+    /// Drops the items before the newest join point that leaves at least `keep_us` queued. Returns whether any were
+    /// dropped.
     pub(super) fn keep_newest(&mut self, keep_us: i64) -> bool {
         let (mut left_us, mut count) = (self.audio_us, 0);
         for (index, piece) in self.pieces.iter().enumerate() {
@@ -94,7 +95,7 @@ impl Queue {
         count > 0
     }
 
-    /// Drops the pieces before the first join point. Returns whether there is one.
+    /// Drops the items before the first join point. Returns whether a join point was found.
     pub(super) fn seek_join_point(&mut self) -> bool {
         while self.front().is_some_and(|piece| kind(piece) != Some(FrameKind::Join)) {
             self.discard();
@@ -102,14 +103,16 @@ impl Queue {
         self.front().is_some()
     }
 
-    /// The pieces that a decoder needs before the front of the queue, after other audio or a skip.
+    /// Returns the title and headers that must precede the front of the queue after other audio or a skip.
     pub(super) fn preamble(&mut self) -> Vec<Numbered> {
         let pieces = self.title.take().into_iter().chain(self.header.clone());
         pieces.map(|piece| Numbered { next: self.next, piece }).collect()
     }
 
-    /// Sets the headers in force for a stream that another process began.
+    /// Sets the current headers of a stream that another process began.
     pub(super) fn set_header(&mut self, header: Option<Cut>) {
         self.header = header.map(Piece::Cut);
     }
 }
+
+//~ pieces>items piece>item

@@ -15,9 +15,9 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 const SEGMENT_RESERVE_US: i64 = 12_000_000;
 /// On a mount without a clock, all audio of this first period is played at once. It becomes the first listeners' burst.
 const START_PERIOD: Duration = Duration::from_secs(2);
-/// A source on air has delivered its backlog when it has sent in real time for this long.
+/// A source on air is considered to have delivered its backlog once it has sent in real time for this long.
 const SETTLE: Duration = Duration::from_millis(300);
-/// The same for a source that waits. Another programme is playing, so there is time to be sure.
+/// Like [`SETTLE`], for a source that is off air. Another programme is playing, so the wait can be longer.
 const SETTLE_WAITING: Duration = Duration::from_secs(1);
 /// After a pause of this length, the next frames may be a backlog.
 const PAUSE: Duration = Duration::from_millis(1_500);
@@ -44,7 +44,7 @@ pub enum SourceKind {
 /// The next action for a source that is on air.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Append these pieces to the log.
+    /// Append these items to the log.
     Play(Vec<Numbered>),
     /// Frames were dropped or inserted. Start a new splice, and append these headers and titles.
     Splice(Vec<Numbered>),
@@ -57,18 +57,18 @@ enum State {
     OffAir,
     /// On air, but it is not yet known how much backlog will arrive.
     Joining,
-    /// The next piece must be a join point.
+    /// The next item must be a join point.
     Splicing,
     Playing,
 }
 
-/// Arrival times, from which the end of a backlog is seen.
+/// Arrival times, used to detect the end of a backlog.
 #[derive(Clone, Copy, Debug)]
 struct Arrivals {
     first: Duration,
     last: Duration,
     frame: Duration,
-    /// The source has sent no faster than real time since then.
+    /// The time since which the source has sent no faster than real time.
     steady_since: Duration,
     steady_audio_us: i64,
     /// The start of the delivery since the last pause, and its audio.
@@ -84,11 +84,11 @@ pub struct Regulator {
     arrivals: Option<Arrivals>,
     /// Whether the frames have reliable durations. If not, they are played as they arrive.
     is_timed: bool,
-    /// Whether the source has missed time that it must not make up.
+    /// Whether the source is *covered*: it has missed air time, and must not play the audio for that time.
     is_covered: bool,
-    /// Whether the log does not end with the piece before the queue.
+    /// Whether the queue does not directly continue the log.
     needs_splice: bool,
-    /// Whether the source resends what the log lacks, so that a deficit is no gap.
+    /// Whether the source resends what the log lacks, so that a deficit need not be filled.
     resends: bool,
     /// Whether the source was left unread since its last frame.
     was_throttled: bool,
@@ -102,7 +102,7 @@ pub struct Regulator {
     shortfall: Option<Duration>,
     /// The start of the drift window, and the shortest and the longest queue in it.
     window: Option<(Duration, i64, i64)>,
-    /// The queue that the source has had from its start: it is a reserve, not drift.
+    /// The queue length that the source has had since it started. It counts as a reserve, not as drift.
     reserve_us: Option<i64>,
 }
 
@@ -130,7 +130,7 @@ impl Regulator {
         }
     }
 
-    /// The kind of its source.
+    /// The kind of source being regulated.
     #[must_use]
     pub fn kind(&self) -> SourceKind {
         self.kind
@@ -141,12 +141,12 @@ impl Regulator {
         self.is_timed = is_timed;
     }
 
-    /// Sets the headers in force for a stream that another process began.
+    /// Sets the current headers of a stream that another process began.
     pub fn set_header(&mut self, header: Option<Cut>) {
         self.queue.set_header(header);
     }
 
-    /// Queues a piece that has arrived.
+    /// Queues an item that has arrived.
     pub fn push(&mut self, now: Duration, piece: Numbered, buffer: PlayerBuffer) {
         if matches!(piece.piece, Piece::Cut(_)) {
             self.note_arrival(now, piece.piece.duration_us().into(), buffer);
@@ -175,11 +175,11 @@ impl Regulator {
             true => Arrivals { last: now, frame, steady_audio_us, delivery, ..before },
             false => Arrivals { first: before.first, delivery, ..new },
         });
-        // A source that sends in large chunks has not stalled between two of them, nor has one that was not read.
+        // A pause is not a stall if the source sends in large chunks or was being throttled.
         let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
         let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
         let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.most + PAUSE;
-        // The players have run dry. Sending them all of the backlog would delay them for good.
+        // The players have run dry. Sending them the whole backlog would add a permanent delay.
         if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
             (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
         }
@@ -210,7 +210,7 @@ impl Regulator {
         is_paced && self.queue.audio_us() < READ_AHEAD_US
     }
 
-    /// Another programme plays instead of this source. Only its recent frames are kept from now on.
+    /// Records that another programme is playing instead of this source. Only its recent frames are kept from now on.
     pub fn cover(&mut self) {
         (self.state, self.is_covered, self.needs_splice) = (State::OffAir, true, true);
     }
@@ -228,17 +228,18 @@ impl Regulator {
         now >= arrivals.steady_since + SETTLE_WAITING && (is_flowing || self.kind == SourceKind::Segmented)
     }
 
-    /// The source has claimed the mount.
+    /// Records that the source has claimed the mount.
     pub fn go_on_air(&mut self) {
         self.state = State::Joining;
     }
 
-    /// The source is a sender that has reconnected, and resends what the log lacks.
+    /// Records that the source is a reconnected sender, which resends what the log lacks.
     pub fn expect_backlog(&mut self) {
         self.resends = true;
     }
 
-    /// The log does not end with this source's last piece: it starts after another programme, or a gap was filled.
+    /// Makes the source resume at a join point, because another programme or a gap filler was appended after its last
+    /// item.
     pub fn require_join_point(&mut self) {
         self.needs_splice = true;
     }
@@ -249,7 +250,7 @@ impl Regulator {
         self.is_covered
     }
 
-    /// The source continues at the end of the log, as after a hand-over.
+    /// Continues playing at the end of the log without a splice, as after a handover.
     pub fn resume(&mut self) {
         self.state = State::Playing;
     }
@@ -277,7 +278,8 @@ impl Regulator {
         }
     }
 
-    /// The steps that play the whole queue, because the source has ended. The clock makes the next programme wait for it.
+    /// Returns the steps that play the rest of the queue after the source has ended. The clock delays the next
+    /// programme accordingly.
     pub fn flush(&mut self) -> Vec<Step> {
         let is_spliced = self.needs_splice;
         if self.state == State::OffAir || (is_spliced && !self.queue.seek_join_point()) {
@@ -303,7 +305,8 @@ impl Regulator {
             Some(deficit) => {
                 gap_us = micros(deficit) - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
-                // With a larger deficit, players are about to run dry; unless they have, and the backlog is to be dropped.
+                // Stop waiting when players are about to run dry. If they already have, wait, because the backlog will
+                // be dropped.
                 let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || self.has_run_dry;
                 if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
                     return None;
@@ -314,7 +317,7 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
-        // Audio that arrives for a time that is covered already is no reserve.
+        // Audio for a period that is already covered does not count as a reserve.
         self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us());
         (self.state, self.has_run_dry) = (State::Splicing, false);
         self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
@@ -349,7 +352,7 @@ impl Regulator {
             .then(|| Step::Splice(self.queue.preamble()))
     }
 
-    /// The pieces that are due.
+    /// Plays the items that are due.
     fn play(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
         if clock.lead_us(now).is_none() {
             self.start_period_end = now + START_PERIOD;
@@ -375,3 +378,5 @@ impl Regulator {
         Some(Step::Play(pieces))
     }
 }
+
+//~ piece>item pieces>items

@@ -66,7 +66,7 @@ impl Station {
         }
     }
 
-    /// The line delivers nothing for a time, and then all that waited.
+    /// Simulates a network stall, after which all delayed frames arrive at once.
     fn stall(&mut self, seconds: u64) {
         self.now += Duration::from_secs(seconds);
         self.send(self.frames_in(seconds));
@@ -276,6 +276,6 @@ fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
 #[test]
 fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
     assert_eq!(lacked_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
-    assert_eq!(lacked_after_fork(25_000_000, 0, -25_000_000), None, "it has played nothing");
+    assert_eq!(lacked_after_fork(25_000_000, 0, -25_000_000), None, "the subscriber has played nothing");
     assert_eq!(lacked_after_fork(0, -3_000_000, 0), None, "this log is behind");
 }

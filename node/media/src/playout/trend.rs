@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::{TOLERANCE_US, duration};
 
-/// Longer than the jitter of a working line.
+/// Longer than the jitter of a healthy connection.
 const WINDOW: Duration = Duration::from_millis(1_500);
-/// A lead that changes by less between two windows is steady, in microseconds. A line that is catching up changes it by more.
+/// The lead is steady if it changes by less than this between two windows, in microseconds. A connection that is
+/// catching up changes it by more.
 const STEADY_US: u64 = 150_000;
 /// Smaller deficits are left alone, so that a slow encoder clock is corrected rarely, in microseconds.
 const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;

@@ -26,7 +26,7 @@ const FILL_BYTES: u32 = 14;
 /// An element's id and instance tag.
 type Element = (u32, u32);
 
-/// An ADTS frame like the first of `recent`, which are the stream's frames from the newest backwards.
+/// Builds a silent ADTS frame in the stream's format. `recent` yields the stream's frames, newest first.
 pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -> Option<Packet> {
     let mut recent = recent.peekable();
     let last = *recent.peek()?;
@@ -99,7 +99,7 @@ fn program_config(block: &[u8]) -> Option<(&[u8], Vec<Element>)> {
     Some((block.get(..comment_at + 1 + usize::from(*block.get(comment_at)?))?, elements))
 }
 
-/// These elements without any spectral band, padded to about `bytes`.
+/// Encodes the elements without spectral data, padded to about `bytes`.
 fn raw_block(elements: &[Element], bytes: usize) -> Vec<u8> {
     let mut bits = BitWriter::default();
     for &(id, tag) in elements {

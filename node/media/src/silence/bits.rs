@@ -46,7 +46,7 @@ impl<'a> BitReader<'a> {
         Self { bytes, at: 0 }
     }
 
-    /// The next `width` bits. Of a field wider than 32 bits, the last 32.
+    /// Reads the next `width` bits. For a wider field, returns only the last 32 bits.
     pub(super) fn take(&mut self, width: u32) -> Option<u32> {
         (0..width).try_fold(0, |value: u32, _| {
             let bit = self.bytes.get(self.at / 8)? >> (7 - self.at % 8) & 1;

@@ -8,12 +8,12 @@ use crate::{
     ogg::{Codec, Page, Stream, streams},
 };
 
-/// The most packets on a page.
+/// Maximum number of packets per page.
 const PACKETS_MAX: usize = 10;
 /// How long a page plays at most, unless two packets play longer. A fallback can end only between pages.
 const PAGE_US_MAX: u64 = 250_000;
 
-/// The pages of one chain.
+/// Generates silent pages for one chain.
 #[derive(Debug)]
 pub(super) struct OggSilence {
     stream: Stream,

@@ -126,7 +126,8 @@ pub(super) fn speex(header: &[u8]) -> Option<Packet> {
 
 /// Frame 0 of a FLAC stream with this `STREAMINFO` (RFC 9639 §8.2, §9).
 pub(super) fn flac(info: &[u8], rate: BitRate) -> Option<Packet> {
-    /// From code 1 on. Parsers that look for frame boundaries expect every frame to state its rate and sample size.
+    /// Sample rates by code, starting at 1. Parsers that look for frame boundaries expect every frame to state its rate
+    /// and sample size.
     const RATES_HZ: [u32; 11] =
         [88_200, 176_400, 192_000, 8_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000];
     const SAMPLE_BITS: [u32; 7] = [8, 12, 0, 16, 20, 24, 32];
@@ -155,7 +156,7 @@ pub(super) fn flac(info: &[u8], rate: BitRate) -> Option<Packet> {
                 subframes.put(1, 1).put(parameter, 0);
             }
         } else {
-            // A constant.
+            // A constant subframe.
             subframes.put(8 + sample_bits, 0);
         }
     }

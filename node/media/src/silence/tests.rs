@@ -65,3 +65,5 @@ fn what_is_not_known_has_none() {
     assert!(Silence::after(&MountLog::new(LogLimits::default())).is_none());
     assert!(Silence::after(&log("application/x-a", &Bytes::from_static(&[1; 100]))).is_none());
 }
+
+//~ heard>stream again>reparsed frames_are_those_of_the_same_stream>silent_frames_match_the_stream_format an_ogg_stream_goes_on_in_silence_without_new_headers>ogg_silence_continues_without_new_headers what_is_not_known_has_none>empty_log_and_unknown_codec_have_no_silence

@@ -20,7 +20,7 @@ const CLUSTER_US: u64 = 100_000;
 /// Bounds a cluster's size if a header claims very short packets.
 const BLOCKS_MAX: u64 = 64;
 
-/// The clusters of one audio track.
+/// Generates silent clusters for one audio track.
 #[derive(Debug)]
 pub(super) struct WebmSilence {
     setup: Setup,

@@ -101,3 +101,5 @@ fn a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost() {
     assert_eq!(marks[2..], [(7, 2, 4_800), (7, 3, 4_800), (8, 0, 0), (8, 1, 0), (8, 2, 4_800), (8, 3, 9_600)]);
     assert!(pages(&frames[2].data)[0].marks.eos);
 }
+
+//~ the_joint_says_what_was_before>splice_kind_depends_on_the_previous_container the_log_takes_what_the_splicer_gives>log_accepts_the_splicers_frames a_title_from_outside_begins_an_ogg_chain_and_no_sound_is_lost>external_title_begins_an_ogg_chain_without_losing_audio

@@ -1,4 +1,4 @@
-//! Our clusters: small, whole, each with a time code of its own, which can be rewritten where it stands.
+//! Builds short, self-contained clusters whose time code can be rewritten in place.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -8,32 +8,32 @@ use super::{
     lacing::unlace,
 };
 
-/// Identifier and size of a cluster, identifier and size of its time code.
+/// Offset of the time code value: after the cluster's id and size, and the time code's id and size.
 const TIME_AT: usize = 4 + 8 + 2;
-/// Bytes of the time code: all that it can have, so that another one fits in its place.
+/// The time code always has the maximum width, so that any other value fits in its place.
 const TIME_BYTES: usize = 8;
-/// A size of eight in one byte.
+/// The size 8, encoded as a one-byte variable-length integer.
 const SIZE_OF_TIME: u8 = 0x80 | TIME_BYTES as u8;
 /// Bytes before the first block.
 pub(crate) const CLUSTER_HEAD: usize = TIME_AT + TIME_BYTES;
 /// A SimpleBlock's flag of a key frame (RFC 9559 §10.2).
 const FLAG_KEY: u8 = 0x80;
 
-/// A SimpleBlock or a BlockGroup as it came, and where its time code stands.
+/// An unmodified SimpleBlock or BlockGroup, with the offset of its time code.
 #[derive(Debug)]
 pub(crate) struct Block {
     data: Vec<u8>,
     time_at: usize,
     /// The number of its track.
     pub(crate) track: u64,
-    /// When it plays, in units of the time codes, from the start of the stream.
+    /// Presentation time in ticks from the start of the stream.
     pub(crate) time: i64,
-    /// Whether it can be decoded without those before.
+    /// Whether the block is a key frame.
     pub(crate) key: bool,
 }
 
 impl Block {
-    /// From a whole element in a cluster of this time code.
+    /// Parses a complete element from a cluster whose time code is `cluster_time`.
     pub(crate) fn parse(whole: &[u8], element: Element, cluster_time: i64) -> Option<Self> {
         let Place { time_at, track, relative, key } = Place::find(whole, element)?;
         Some(Self { data: whole.to_vec(), time_at, track, time: cluster_time + i64::from(relative), key })
@@ -57,7 +57,7 @@ impl Block {
     }
 }
 
-/// What a block's element says, and where.
+/// A block's header fields and the offset of its time code.
 struct Place {
     time_at: usize,
     track: u64,
@@ -66,7 +66,7 @@ struct Place {
 }
 
 impl Place {
-    /// In a whole SimpleBlock or BlockGroup (RFC 9559 §10.1, §10.2).
+    /// Parses a complete SimpleBlock or BlockGroup (RFC 9559 §10.1, §10.2).
     fn find(whole: &[u8], element: Element) -> Option<Self> {
         let payload = whole.get(element.header_len..)?;
         let (at, block, key) = if element.id == id::BLOCK_GROUP {
@@ -85,13 +85,13 @@ impl Place {
     }
 }
 
-/// A cluster that is being put together.
+/// A cluster under construction.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cluster {
     data: Vec<u8>,
-    /// Its time code.
+    /// The cluster's time code, in ticks.
     pub(crate) time: i64,
-    /// Whether its first block is a key frame of that track; with no track, always.
+    /// Whether the cluster starts with a video key frame. Always true if there is no video.
     pub(crate) join: bool,
 }
 
@@ -99,7 +99,7 @@ impl Cluster {
     /// A cluster that begins with this block.
     pub(crate) fn new(block: Block, video_track: Option<u64>) -> Self {
         let join = video_track.is_none_or(|video| block.key && block.track == video);
-        // A time code has no sign; a block may be before its cluster.
+        // A cluster's time code is unsigned, but a block's relative time may be negative.
         let time = block.time.max(0);
         let mut data = Vec::with_capacity(CLUSTER_HEAD + block.len());
         ebml::put_id(&mut data, id::CLUSTER);
@@ -116,12 +116,12 @@ impl Cluster {
         self.data.len()
     }
 
-    /// Whether a block's time can be said in this cluster.
+    /// Whether the block's time relative to this cluster fits in 16 bits.
     pub(crate) fn reaches(&self, block: &Block) -> bool {
         i16::try_from(block.time - self.time).is_ok()
     }
 
-    /// Appends a block that it reaches.
+    /// Appends a block for which [`Self::can_hold`] is true.
     pub(crate) fn push(&mut self, block: Block) {
         let at = self.data.len() + block.time_at;
         let relative = (block.time - self.time).clamp(i16::MIN.into(), i16::MAX.into()) as i16;
@@ -131,7 +131,7 @@ impl Cluster {
         }
     }
 
-    /// Its bytes.
+    /// Writes the cluster's size and returns its bytes.
     pub(crate) fn finish(mut self) -> Bytes {
         let size = ebml::size8(self.data.len() - 12);
         if let Some(place) = self.data.get_mut(4..12) {
@@ -141,7 +141,7 @@ impl Cluster {
     }
 }
 
-/// The time code of one of our clusters; `None` for other bytes.
+/// Returns the time code of a rebuilt cluster, or `None` for any other data.
 pub(crate) fn time(cluster: &[u8]) -> Option<i64> {
     let (head, _) = cluster.split_at_checked(CLUSTER_HEAD)?;
     if !head.starts_with(&id::CLUSTER.to_be_bytes()) || head.get(12..TIME_AT)? != [id::TIMECODE as u8, SIZE_OF_TIME] {
@@ -160,7 +160,7 @@ pub(crate) fn with_time(cluster: &Bytes, time: i64) -> Bytes {
     data.into()
 }
 
-/// How far its earliest and its latest block are from its time code.
+/// Returns the times of a cluster's earliest and latest blocks, relative to its time code.
 pub(crate) fn reach(cluster: &[u8]) -> (i64, i64) {
     let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[]));
     let times = blocks.filter_map(|child| {
@@ -170,7 +170,7 @@ pub(crate) fn reach(cluster: &[u8]) -> (i64, i64) {
     times.fold((0, 0), |(earliest, latest), time| (earliest.min(time), latest.max(time)))
 }
 
-/// The packets of one track in one of our clusters.
+/// Returns the packets of one track in a rebuilt cluster.
 pub(crate) fn packets(cluster: &Bytes, track: u64) -> Vec<Bytes> {
     let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[])).filter_map(|child| match child.id {
         id::SIMPLE_BLOCK => Some(child.payload),
@@ -184,3 +184,5 @@ pub(crate) fn packets(cluster: &Bytes, track: u64) -> Vec<Bytes> {
     });
     packets.flatten().map(|packet| cluster.slice_ref(packet)).collect()
 }
+
+//~ Place>BlockInfo reaches>can_hold reach>time_range

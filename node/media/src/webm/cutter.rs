@@ -1,4 +1,4 @@
-//! From blocks to cuts: when a cluster of ours is full, and how long it plays.
+//! Groups blocks into short clusters and computes their durations.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,32 +8,32 @@ use super::{
 };
 use crate::{Cut, FrameKind};
 
-/// A cut plays so long at most where blocks are shorter: a listener waits no longer for the first byte, and the
-/// cluster's own head (22 bytes) costs under 2 kbit/s.
+/// Maximum duration of a cluster, unless one block is longer. It bounds a listener's wait for data, and keeps the
+/// overhead of the 22-byte cluster header under 2 kbit/s.
 const CUT_US_MAX: u64 = 100_000;
-/// A cut has so many bytes at most where blocks are smaller: 100 ms of 80 Mbit/s.
+/// Maximum size of a cluster, unless one block is larger: 100 ms at 80 Mbit/s.
 const CUT_BYTES_MAX: usize = 1024 * 1024;
-/// A step of the time codes beyond this is no length of a block but a source that has jumped.
+/// A larger step between time codes is a jump in the source's clock, not a block duration.
 const STEP_US_MAX: u64 = 10_000_000;
 
-/// Puts blocks together to cuts.
+/// Groups blocks into clusters, each of which becomes one frame.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Cutter {
     setup: Setup,
     cluster: Option<Cluster>,
-    /// Up to here the cuts have lasted. Times need not grow from block to block (video whose frames are sent in another
-    /// order than shown), but the sum of the durations must keep with them.
+    /// The end time of the emitted clusters. Block times may go backwards when video frames are reordered, but the sum
+    /// of the durations must still track them.
     mark: i64,
-    /// One for each track that has had a block; there are only the setup's.
+    /// One entry per track that has had a block. Bounded by the number of tracks in the setup.
     seen: Vec<Seen>,
 }
 
-/// A track's latest block.
+/// The timing of a track's latest block.
 #[derive(Debug, Serialize, Deserialize)]
 struct Seen {
     track: u64,
     time: i64,
-    /// From the block before: what this one is taken to last while the next has not come.
+    /// The time since the previous block. Used as this block's duration until the next block arrives.
     step: i64,
 }
 
@@ -46,11 +46,11 @@ impl Cutter {
         &self.setup
     }
 
-    /// Takes a block of one of the setup's tracks; gives the cut that is complete with it.
+    /// Adds a block of a known track. Returns the previous cluster if the block starts a new one.
     pub(crate) fn push(&mut self, block: Block) -> Option<Cut> {
         let video = self.setup.video_track();
         let full = self.cluster.as_ref().is_some_and(|cluster| {
-            // Nothing where the unit is a coarse one: then each time code is a cut.
+            // With very coarse ticks the limit is 0, and every block starts a new cluster.
             let limit = self.setup.ticks(CUT_US_MAX);
             let relative = block.time - cluster.time;
             !cluster.reaches(&block)
@@ -82,20 +82,22 @@ impl Cutter {
         }
     }
 
-    /// Gives what is there as a cut, which lasts to the time of the next one, where that is known.
+    /// Emits the current cluster. It lasts until `next`, the start of the following cluster, if that is known.
     pub(crate) fn flush(&mut self, next: Option<i64>) -> Option<Cut> {
         let cluster = self.cluster.take()?;
         let longest = self.setup.ticks(STEP_US_MAX);
         let near = |time: i64, other: i64| (-longest..=longest).contains(&time.saturating_sub(other));
-        // At the start, and where the source has jumped, it counts from the cluster's own time.
+        // At the start of the stream or after a jump, measure from the cluster's own time.
         let from = if near(self.mark, cluster.time) { self.mark } else { cluster.time };
         let ends = self.seen.iter().map(|seen| seen.time + seen.step).filter(|&end| near(end, cluster.time));
         let to = next.filter(|&next| near(next, from)).or_else(|| ends.max()).unwrap_or(from).max(from);
         self.mark = to;
         let ticks = to - from;
         let kind = if cluster.join { FrameKind::Join } else { FrameKind::Continue };
-        // 0 would say that the duration is unknown.
+        // A duration of 0 would mean "unknown".
         let duration_us = u32::try_from(self.setup.us(ticks)).unwrap_or(u32::MAX).max(1);
         Some(Cut { kind, duration_us, data: cluster.finish() })
     }
 }
+
+//~ Seen>TrackTiming see>update_timing

@@ -1,6 +1,6 @@
 //! EBML elements (RFC 8794): identifiers, sizes, values.
 
-/// Identifiers of the elements that are looked at (RFC 8794 §11, RFC 9559 §5.1).
+/// Ids of the elements that this crate uses (RFC 8794 §11, RFC 9559 §5.1).
 pub(crate) mod id {
     pub(crate) const EBML: u32 = 0x1A45_DFA3;
     pub(crate) const DOC_TYPE: u32 = 0x4282;
@@ -44,10 +44,10 @@ pub(crate) mod id {
     pub(crate) const REFERENCE_BLOCK: u32 = 0xFB;
 }
 
-/// Matroska's identifiers are at most so long (RFC 9559 §4.4: EBMLMaxIDLength is 4).
+/// Maximum length of a Matroska element id (RFC 9559 §4.4: EBMLMaxIDLength is 4).
 const ID_BYTES_MAX: usize = 4;
 
-/// What stands at the start of some bytes.
+/// The result of parsing an element header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Head {
     /// More bytes are needed to tell.
@@ -62,9 +62,9 @@ pub(crate) enum Head {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Element {
     pub(crate) id: u32,
-    /// Bytes of the identifier and the size.
+    /// Combined length of the id and size fields.
     pub(crate) header_len: usize,
-    /// Bytes of the payload; `None` where it is unknown (RFC 8794 §6.2).
+    /// Payload length, or `None` if unknown (RFC 8794 §6.2).
     pub(crate) size: Option<u64>,
 }
 
@@ -87,7 +87,7 @@ pub(crate) fn head(bytes: &[u8]) -> Head {
     }
 }
 
-/// A number of variable size.
+/// The result of parsing a variable-length integer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Vint {
     Incomplete,
@@ -95,7 +95,7 @@ pub(crate) enum Vint {
     Value { value: u64, len: usize },
 }
 
-/// Reads a number of variable size (RFC 8794 §4).
+/// Reads a variable-length integer (RFC 8794 §4).
 pub(crate) fn vint(bytes: &[u8]) -> Vint {
     let Some(&first) = bytes.first() else { return Vint::Incomplete };
     let len = first.leading_zeros() as usize + 1;
@@ -110,12 +110,12 @@ fn be(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0, |value, &byte| value << 8 | u64::from(byte))
 }
 
-/// An unsigned integer (RFC 8794 §7.2); `None` where it is longer than one can be.
+/// Reads an unsigned integer (RFC 8794 §7.2). Returns `None` if it is longer than 8 bytes.
 pub(crate) fn uint(payload: &[u8]) -> Option<u64> {
     (payload.len() <= 8).then(|| be(payload))
 }
 
-/// A float (RFC 8794 §7.3); `None` where its length is none of a float's.
+/// Reads a float (RFC 8794 §7.3). Returns `None` unless its length is 0, 4 or 8.
 pub(crate) fn float(payload: &[u8]) -> Option<f64> {
     match payload.len() {
         0 => Some(0.0),
@@ -125,7 +125,7 @@ pub(crate) fn float(payload: &[u8]) -> Option<f64> {
     }
 }
 
-/// A child of a master element that is there as a whole.
+/// A complete child of a master element.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Child<'a> {
     pub(crate) id: u32,
@@ -134,8 +134,8 @@ pub(crate) struct Child<'a> {
     pub(crate) payload: &'a [u8],
 }
 
-/// The children of a master element's payload, up to the first that is not whole; a size that is unknown reaches to
-/// the end.
+/// Iterates over a master element's children, stopping at the first incomplete one. A child of unknown size extends to
+/// the end of the payload.
 pub(crate) fn children(mut payload: &[u8]) -> impl Iterator<Item = Child<'_>> {
     std::iter::from_fn(move || {
         let Head::Element(element) = head(payload) else { return None };
@@ -150,7 +150,7 @@ pub(crate) fn children(mut payload: &[u8]) -> impl Iterator<Item = Child<'_>> {
     })
 }
 
-/// The size field of a Segment that has no end known yet: eight bytes (RFC 8794 §6.2).
+/// The eight-byte size field that means "unknown size" (RFC 8794 §6.2).
 pub(crate) const SIZE_UNKNOWN: [u8; 8] = [0x01, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF];
 
 /// Writes an identifier.
@@ -159,7 +159,7 @@ pub(crate) fn put_id(out: &mut Vec<u8>, id: u32) {
     out.extend(id.to_be_bytes().into_iter().skip(zeros));
 }
 
-/// A size in eight bytes, so that it can be written before it is known how large it is.
+/// Encodes a size in a fixed eight bytes, so that it can be filled in later.
 pub(crate) fn size8(size: usize) -> [u8; 8] {
     (size as u64 | 1 << 56).to_be_bytes()
 }

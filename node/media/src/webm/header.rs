@@ -1,4 +1,4 @@
-//! The header of a stream while it is being read.
+//! Collects the header elements of a WebM stream.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use super::{
     setup::Setup,
 };
 
-/// What of a header has come: the EBML header, Info and Tracks.
+/// The header elements received so far: the EBML header, Info and Tracks.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Header {
     ebml: Vec<u8>,
@@ -18,7 +18,7 @@ pub(crate) struct Header {
 }
 
 impl Header {
-    /// Begins with an EBML header; `None` where it is that of another kind of document (RFC 8794 §11.2).
+    /// Starts from an EBML header. Returns `None` unless the document type is WebM or Matroska (RFC 8794 §11.2).
     pub(crate) fn new(whole: &[u8]) -> Option<Self> {
         let ebml = ebml::children(whole).find(|child| child.id == id::EBML)?;
         let kind = ebml::children(ebml.payload).find(|child| child.id == id::DOC_TYPE)?;
@@ -26,7 +26,7 @@ impl Header {
         known.then(|| Self { ebml: whole.to_vec(), ..Self::default() })
     }
 
-    /// Takes Info or Tracks.
+    /// Adds an Info or Tracks element.
     pub(crate) fn push(&mut self, element_id: u32, whole: &[u8]) {
         match element_id {
             id::INFO if !self.info => {
@@ -41,7 +41,7 @@ impl Header {
         }
     }
 
-    /// Info without its duration, which a live stream has not, and so without a checksum.
+    /// Adds Info without its duration, which a live stream lacks, and without the checksum that this invalidates.
     fn put_info(&mut self, whole: &[u8]) {
         let info = ebml::children(whole).next().map_or(&[][..], |info| info.payload);
         let keep = |child: &Child<'_>| ![id::DURATION, id::CRC32, id::VOID].contains(&child.id);
@@ -49,7 +49,7 @@ impl Header {
         ebml::put(&mut self.segment, id::INFO, &kept);
     }
 
-    /// Its bytes, with a Segment of unknown size in which only clusters are missing, and what they say; `None` while
+    /// Returns the header's bytes, ending in an open Segment of unknown size, and the parsed setup. Returns `None` if
     /// there are no tracks.
     pub(crate) fn finish(&self) -> Option<(Vec<u8>, Setup)> {
         if !self.tracks {

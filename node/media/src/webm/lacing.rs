@@ -1,8 +1,8 @@
-//! Several packets in one block (RFC 9559 §10.3).
+//! Splits laced blocks, which hold several packets (RFC 9559 §10.3).
 
 use super::ebml::{Vint, vint};
 
-/// The packets in what follows a block's flags; `None` where their sizes do not fit.
+/// Splits the data after a block's flags into packets. Returns `None` if the sizes are inconsistent.
 pub(super) fn unlace(flags: u8, data: &[u8]) -> Option<Vec<&[u8]>> {
     let kind = flags >> 1 & 3;
     if kind == 0 {
@@ -12,13 +12,13 @@ pub(super) fn unlace(flags: u8, data: &[u8]) -> Option<Vec<&[u8]>> {
     let mut sizes: Vec<usize> = Vec::new();
     for _ in 0..more {
         let (size, len) = match (kind, vint(rest), sizes.last()) {
-            // Xiph's: bytes that add up, to the first that is not 255.
+            // Xiph lacing: sum the bytes up to and including the first that is not 255.
             (1, ..) => {
                 let full = rest.iter().take_while(|byte| **byte == u8::MAX).count();
                 (full * 255 + usize::from(*rest.get(full)?), full + 1)
             }
             (2, ..) => (rest.len() / (usize::from(more) + 1), 0),
-            // EBML's: the first size, then differences around the middle of their range.
+            // EBML lacing: the first size, then signed differences stored with a bias.
             (_, Vint::Value { value, len }, None) => (usize::try_from(value).ok()?, len),
             (_, Vint::Value { value, len }, Some(before)) => {
                 let size = (*before as u64).checked_add(value)?.checked_sub((1 << (7 * len - 1)) - 1)?;

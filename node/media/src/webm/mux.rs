@@ -1,4 +1,4 @@
-//! Vorbis as WebM, the only container in which browsers' Media Source Extensions take it.
+//! Muxes Vorbis into WebM, the only container in which Media Source Extensions accept it.
 
 use super::ebml::{self, id};
 use crate::{
@@ -38,7 +38,8 @@ pub(crate) fn init(track: &Track) -> Vec<u8> {
     out
 }
 
-/// Clusters whose first packet plays at `start_flicks`; each reaches as far as a block's time can say.
+/// Builds clusters that start at `start_flicks`. A new cluster begins when a block's relative time would overflow 16
+/// bits.
 pub(crate) fn clusters(track: &Track, start_flicks: u64, packets: &[Packet]) -> Vec<u8> {
     let (mut clusters, mut flicks) = (Vec::<(u64, Vec<u8>)>::new(), start_flicks);
     for packet in packets {

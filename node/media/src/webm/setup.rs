@@ -1,26 +1,25 @@
-//! What a stream's header says: the tracks, and the unit of its time codes.
+//! Parses the tracks and the time code scale from a WebM header.
 
 use serde::{Deserialize, Serialize};
 
 use super::ebml::{self, id};
 use crate::ogg::Codec;
 
-/// Nanoseconds of a time code's unit where the header does not say (RFC 9559 §5.1.2.9).
+/// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
-/// Tracks beyond these are not taken: no live stream has nearly so many, and what is kept for each is bounded so.
+/// Further tracks are ignored, which bounds the per-track state. Live streams have far fewer.
 const TRACKS_MAX: usize = 32;
 /// A video track's type (RFC 9559 §5.1.4.1.3).
 const TYPE_VIDEO: u64 = 1;
 /// An audio track's type.
 const TYPE_AUDIO: u64 = 2;
 
-/// What has to be equal for one stream to go on in another's place. Identifiers, names and what programs call
-/// themselves are no part of it.
+/// The parameters that must match for one stream to continue another. UIDs, names and muxer versions are excluded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Setup {
-    /// Nanoseconds of a time code's unit.
+    /// Length of a tick in nanoseconds.
     pub(crate) scale_ns: u64,
-    /// In order of their number.
+    /// Sorted by track number.
     tracks: Vec<Track>,
 }
 
@@ -48,11 +47,11 @@ struct Audio {
 struct Video {
     width: u64,
     height: u64,
-    /// All of the Video element.
+    /// The complete payload of the Video element.
     settings: Vec<u8>,
 }
 
-/// CodecPrivate, without what may differ.
+/// CodecPrivate, without the parts that may differ between compatible streams.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 enum Private {
     #[default]
@@ -66,7 +65,7 @@ enum Private {
 }
 
 impl Setup {
-    /// From the payload of an Info element, if there is one, and that of Tracks; `None` where no track is usable.
+    /// Parses the payloads of Info, if present, and Tracks. Returns `None` if no track is usable.
     pub(crate) fn new(info: Option<&[u8]>, tracks: &[u8]) -> Option<Self> {
         let scale = info.and_then(|info| ebml::children(info).find(|child| child.id == id::TIMECODE_SCALE));
         let scale_ns = scale.and_then(|scale| ebml::uint(scale.payload)).filter(|&scale| scale > 0);
@@ -77,19 +76,20 @@ impl Setup {
         (!tracks.is_empty()).then_some(Self { scale_ns: scale_ns.unwrap_or(TIMECODE_SCALE), tracks })
     }
 
-    /// From the bytes of a header cut.
+    /// Parses a header frame.
     pub(crate) fn of_header(header: &[u8]) -> Option<Self> {
         let segment = ebml::children(header).find(|child| child.id == id::SEGMENT)?;
         let payload = |id| ebml::children(segment.payload).find(|child| child.id == id).map(|child| child.payload);
         Self::new(payload(id::INFO), payload(id::TRACKS)?)
     }
 
-    /// Whether there is such a track.
+    /// Whether a track with this number exists.
     pub(crate) fn has_track(&self, number: u64) -> bool {
         self.tracks.iter().any(|track| track.number == number)
     }
 
-    /// Number, codec and private data (of Vorbis: the first and the last header) of the track, where there is one, as it was encoded.
+    /// Returns the number, codec id and private data of the only track. For Vorbis, the data is the identification and
+    /// setup headers. Returns `None` for several tracks or with content encodings.
     pub(crate) fn only_track(&self) -> Option<(u64, &str, [&[u8]; 2])> {
         let [track] = &self.tracks[..] else { return None };
         let private: [&[u8]; 2] = match &track.private {
@@ -105,26 +105,26 @@ impl Setup {
         self.tracks.iter().find(|track| track.kind == TYPE_VIDEO).map(|track| track.number)
     }
 
-    /// So many microseconds in units of the time codes, to the nearest.
+    /// Converts microseconds to ticks, rounding to the nearest.
     pub(crate) fn ticks(&self, us: u64) -> i64 {
         let ticks = (u128::from(us) * 1000 + u128::from(self.scale_ns) / 2) / u128::from(self.scale_ns);
         i64::try_from(ticks).unwrap_or(i64::MAX)
     }
 
-    /// So many units of the time codes in microseconds, 0 for less than none.
+    /// Converts ticks to microseconds. Negative values give 0.
     pub(crate) fn us(&self, ticks: i64) -> u64 {
         let us = u128::from(u64::try_from(ticks).unwrap_or(0)) * u128::from(self.scale_ns) / 1000;
         u64::try_from(us).unwrap_or(u64::MAX)
     }
 
-    /// A time code of another stream in this one's units, not before it.
+    /// Converts ticks of `other` to ticks of this stream, rounding up.
     pub(crate) fn ticks_of(&self, ticks: i64, other: &Self) -> i64 {
         let ns = i128::from(ticks) * i128::from(other.scale_ns);
         let scale = i128::from(self.scale_ns);
         i64::try_from((ns + scale - 1).div_euclid(scale)).unwrap_or(i64::MAX)
     }
 
-    /// For people: `webm vp8 640x480 + vorbis 48000 Hz stereo`.
+    /// Returns a description such as `webm vp8 640x480 + vorbis 48000 Hz stereo`.
     pub(crate) fn describe(&self) -> String {
         let tracks: Vec<_> = self.tracks.iter().map(Track::describe).collect();
         format!("webm {}", tracks.join(" + "))
@@ -173,8 +173,8 @@ impl Track {
     }
 
     fn describe(&self) -> String {
-        // Codec identifiers are `V_VP8`, `A_OPUS`, `A_AAC/MPEG4/LC` (RFC 9559 §5.1.4.1.21); what comes from outside
-        // must not reach a terminal as it is.
+        // Codec ids look like `V_VP8`, `A_OPUS` or `A_AAC/MPEG4/LC` (RFC 9559 §5.1.4.1.21). They are untrusted, so
+        // filter them before they reach a terminal.
         let name = self.codec.split_once('_').map_or(self.codec.as_str(), |(_, name)| name);
         let codec: String = name.chars().filter(char::is_ascii_graphic).take(32).collect();
         let codec = codec.to_ascii_lowercase();
@@ -229,8 +229,8 @@ impl Private {
     }
 }
 
-/// The first and the last of the three headers in a Vorbis track's CodecPrivate: their number less one, the sizes of
-/// all but the last in Xiph lacing, then the headers.
+/// Returns the first and third header in a Vorbis CodecPrivate. Its layout is the header count minus one, the
+/// Xiph-laced sizes of the first two headers, and then the headers.
 fn vorbis_headers(private: &[u8]) -> Option<(&[u8], &[u8])> {
     let (2, mut rest) = private.split_first().map(|(&count, rest)| (count, rest))? else { return None };
     let mut sizes = [0usize; 2];

@@ -55,7 +55,7 @@ pub(crate) fn simple_block(track: u8, relative: i16, key: bool) -> Vec<u8> {
     element(id::SIMPLE_BLOCK, &[&head, b"sound"])
 }
 
-/// Audio of one track: clusters of a second, a block each 20 ms.
+/// Builds one-second audio clusters with a block every 20 ms.
 pub(crate) fn audio_clusters(from: u32, seconds: u32) -> Vec<u8> {
     let cluster = |second| {
         let blocks = (0..50).flat_map(|n| simple_block(1, n * 20, true));

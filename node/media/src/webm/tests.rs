@@ -69,7 +69,7 @@ fn durations_do_not_drift_where_frames_are_sent_out_of_order() {
     }
     let (cuts, _) = parse(&bytes);
     let us: i64 = cuts.iter().map(|cut| i64::from(cut.duration_us)).sum();
-    // From the first frame that came, which is shown at 80 ms, to 12 s.
+    // The first block received is shown at 80 ms, and the stream ends at 12 s.
     assert!((us - 11_900_000).abs() <= 50_000, "{us}");
 }
 
@@ -80,7 +80,7 @@ fn a_block_group_keeps_what_it_has() {
     let (cuts, _) = parse(&[opus(), cluster_head(1000), simple_block(1, 30, true), group.clone()].concat());
     let expected = element(id::BLOCK, &[&[0x81, 0, 20, 0], b"sound"]);
     assert_eq!(times(&cuts), [1030]);
-    assert!(!cuts[1].data.ends_with(&expected), "the reference is behind it");
+    assert!(!cuts[1].data.ends_with(&expected), "the ReferenceBlock follows the block");
     assert!(cuts[1].data.windows(expected.len()).any(|window| window == expected));
     assert_eq!(cuts[1].data.len(), cluster::CLUSTER_HEAD + simple_block(1, 0, true).len() + group.len());
 }
@@ -117,7 +117,7 @@ fn a_second_header_is_a_cut() {
     let (cuts, _) = parse(&[opus(), audio_clusters(0, 1), opus(), audio_clusters(0, 1)].concat());
     let headers: Vec<_> = (0..cuts.len()).filter(|&n| cuts[n].kind == FrameKind::Header).collect();
     assert_eq!(headers, [0, 11]);
-    // The last block of the first stream is taken to last as long as the one before.
+    // The first stream's last block is assumed to last as long as the previous block.
     assert_eq!(cuts[10].duration_us, 100_000);
 }
 
@@ -188,7 +188,9 @@ proptest! {
     #[test]
     fn random_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..2000)) {
         prop_assert!(parse(&bytes).0.is_empty());
-        // The same where a stream has begun.
+        // The same bytes must not cause a panic after a valid header either.
         parse(&[opus(), cluster_head(u32::MAX), bytes].concat());
     }
 }
+
+//~ lie>oversized what_is_cut_is_cut_the_same_again>reparsing_the_output_gives_the_same_cuts a_block_group_keeps_what_it_has>block_group_keeps_its_children the_header_has_no_duration_and_no_places>header_has_no_duration_and_no_seek_head garbage_is_passed_over_and_counted>garbage_is_skipped_and_counted sizes_that_cannot_be_are_refused>oversized_elements_are_rejected a_title_in_vorbis_headers_makes_no_other_setup>vorbis_comments_do_not_affect_the_setup

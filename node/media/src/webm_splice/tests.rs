@@ -39,7 +39,7 @@ fn equal_tracks_go_on_without_a_header() {
     let (frames, joint) = epoch(&mut log, 2, &[opus(), audio_clusters(90_000, 2)].concat(), true);
     assert_eq!(joint, Some(Joint::Continued));
     assert_eq!(times(&frames), (0..20).map(|n| 2007 + n * 100).collect::<Vec<_>>());
-    // And on from a stream that was rewritten itself, whose end did not come.
+    // Continue after a stream that was itself rewritten. The next two streams end without being flushed.
     let (frames, _) = epoch(&mut log, 5, &[opus(), audio_clusters(0, 1)].concat(), false);
     assert_eq!((times(&frames).first(), times(&frames).last()), (Some(&4007), Some(&4807)));
     let (frames, _) = epoch(&mut log, 6, &[opus(), audio_clusters(0, 1)].concat(), false);
@@ -54,7 +54,7 @@ fn other_tracks_are_a_new_chain() {
     let other = header(&[&audio_track(1, "A_OPUS", b"OpusHead of another")]);
     let (frames, joint) = epoch(&mut log, 2, &[other.clone(), audio_clusters(500, 1)].concat(), true);
     assert_eq!((joint, frames[0].kind, times(&frames)[0]), (Some(Joint::NewChain), FrameKind::Header, 2000));
-    // Only a header has come: time goes on from the chain before.
+    // After an epoch with only a header, time continues from the previous chain.
     epoch(&mut log, 3, &opus(), true);
     let (frames, joint) = epoch(&mut log, 4, &[opus(), audio_clusters(40, 1)].concat(), true);
     assert_eq!((joint, times(&frames)[0]), (Some(Joint::Continued), 3000));
@@ -108,3 +108,5 @@ proptest! {
         epoch(&mut log, 3, &whole, true);
     }
 }
+
+//~ equal_tracks_go_on_without_a_header>equal_tracks_continue_without_a_header a_log_that_has_forgotten_the_header_frame_still_goes_on>splice_continues_after_the_header_frame_is_evicted

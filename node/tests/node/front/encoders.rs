@@ -23,8 +23,8 @@ async fn what_nobody_could_play_is_refused_with_the_reason() {
     let mut sender = send(context, &format!("PUT /live HTTP/1.1\r\nAuthorization: {}\r\n\r\n", mounted.login)).await;
     sender.write_all(b"RIFF\0\0\0\0WAVEfmt ").await.unwrap();
     let answer = read_to(&mut sender, "never").await;
-    assert!(answer.contains(" 415 ") && answer.contains("it sends WAV"), "{answer}");
-    page_says(context, &mounted, "/status.json", r#""refused":"it sends WAV"#).await;
+    assert!(answer.contains(" 415 ") && answer.contains("the source sends WAV"), "{answer}");
+    page_says(context, &mounted, "/status.json", r#""refused":"the source sends WAV"#).await;
     page_says(context, &mounted, "/live", " 404 ").await;
     cluster.shutdown().await;
 }
