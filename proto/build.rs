@@ -1,9 +1,9 @@
 //! Compiles the .proto files with protox: no protoc is needed.
 
-/// What is between nodes, and between a node and its administrator.
+/// Internal services: between nodes, and on the admin socket.
 const INSIDE: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
 
-/// What clients see: port 2379 serves it, tells of it by reflection, and turns it into JSON.
+/// Services on the client port (2379), which also offers them through reflection and as JSON.
 const CLIENTS: [&str; 13] = [
     "proto/admin.proto",
     "proto/ops.proto",
@@ -29,3 +29,5 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(std::path::Path::new(&std::env::var("OUT_DIR")?).join("descriptors.bin"), descriptors)?;
     Ok(())
 }
+
+//~ INSIDE>INTERNAL

@@ -1,4 +1,4 @@
-//! How messages are turned into bytes on all connections, our own and etcd's clients'.
+//! The protobuf codec for all gRPC connections, including those of etcd clients.
 
 use std::marker::PhantomData;
 
@@ -9,13 +9,13 @@ use tonic::{
 };
 use tonic_prost::{ProstCodec, ProstDecoder};
 
-/// What a call's buffers begin with. tonic gives each call two of 8 KiB, which costs more than reading the few hundred
-/// bytes that most messages have; and what is kept of a message (a watch's key) keeps its buffer.
+/// Initial size of a call's buffers. tonic's default of two 8 KiB buffers costs more than decoding a typical message of
+/// a few hundred bytes. A retained field, such as a watch's key, also keeps its whole buffer alive.
 const BUFFER_BYTES: usize = 512;
-/// As in tonic: a stream's messages are handed over when they have come to so many bytes.
+/// A stream yields its encoded messages once they reach this size. This is tonic's default.
 const HAND_OVER_BYTES: usize = 32 * 1024;
 
-/// [`ProstCodec`] with buffers as large as the messages are.
+/// [`ProstCodec`] with buffers sized to fit the messages.
 #[derive(Debug)]
 pub struct FittingCodec<T, U> {
     of: PhantomData<(T, U)>,
@@ -50,7 +50,7 @@ fn buffers() -> BufferSettings {
     BufferSettings::new(BUFFER_BYTES, HAND_OVER_BYTES)
 }
 
-/// Encodes a message after it has made room for all of it at once.
+/// Reserves space for a whole message before encoding it.
 #[derive(Debug)]
 pub struct FittingEncoder<T> {
     of: PhantomData<T>,
@@ -69,3 +69,5 @@ impl<T: Message> Encoder for FittingEncoder<T> {
         buffers()
     }
 }
+
+//~ HAND_OVER_BYTES>YIELD_THRESHOLD_BYTES of>marker

@@ -1,17 +1,20 @@
-//! The wire of autoradio: services between nodes, the administrator's, and etcd's. Generated from `proto/*.proto`.
+//! gRPC messages and services, generated from `proto/*.proto`.
+//!
+//! [`peer`] is the protocol between nodes, [`admin`] and [`keep`] serve `radioctl`, and [`etcd`] is the etcd v3 API.
+//! Read the `.proto` files first.
 #![allow(missing_docs, clippy::all, clippy::too_many_lines, unreachable_pub)]
 
 pub mod codec;
 
-/// What clients see (all but `peer`), as an encoded `FileDescriptorSet`: for reflection, and to turn it into JSON.
+/// The encoded `FileDescriptorSet` of the client port's services, for reflection and the JSON gateway.
 pub const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");
 
-/// Between nodes.
+/// The services that nodes call on each other.
 pub mod peer {
     tonic::include_proto!("autoradio.peer.v1");
 }
 
-/// For radioctl.
+/// The admin API that `radioctl` uses.
 pub mod admin {
     tonic::include_proto!("autoradio.admin.v1");
 
@@ -22,14 +25,14 @@ pub mod admin {
     pub const APPLY_BYTES_MAX: usize = 16 << 20;
 }
 
-/// For radioctl: who is a member, and what is kept.
+/// Node removal, backup and recovery, for `radioctl`.
 pub mod keep {
     tonic::include_proto!("autoradio.keep.v1");
 }
 
 /// etcd's v3 API. Its packages refer to each other as siblings.
 pub mod etcd {
-    /// Pairs and events.
+    /// Key-value pairs and events.
     pub mod mvccpb {
         tonic::include_proto!("mvccpb");
     }

@@ -1,4 +1,4 @@
-//! The answers of one view, each encoded when it is first asked for, and copied from then on.
+//! Caches the encoded responses for one cluster view. Each is encoded on first use and copied afterwards.
 
 use std::{
     collections::BTreeMap,
@@ -16,23 +16,23 @@ use crate::{
     query::{AFTER_NAME_BYTES, HEADER_BYTES, NAME_BYTES_MAX, Query, Template},
 };
 
-/// What resolvers, browsers and CAs ask for.
+/// The record types that resolvers, browsers and CAs commonly query. Only these are cached.
 const KINDS: [RecordType; 9] = {
     use RecordType::{A, AAAA, CAA, CNAME, HTTPS, MX, NS, SOA, TXT};
     [A, AAAA, HTTPS, NS, SOA, TXT, MX, CAA, CNAME]
 };
-/// So many random responses are kept for the apex' addresses. The next view, half a second later at most, draws others.
+/// Number of randomized address responses cached for the apex. The next view, at most 500 ms later, draws new ones.
 const ORDERS: usize = 16;
 
-/// `None` where the answer cannot be encoded.
+/// Holds `None` if the response cannot be encoded.
 type Slot = OnceLock<Option<Template>>;
 
-/// A zone at one moment, with its answers. Nothing that is asked makes it larger than its names.
+/// A snapshot of a zone with its cached responses. The zone's names bound its size, whatever clients query.
 pub(super) struct Prepared<Z> {
     pub(super) zone: Arc<Z>,
-    /// Names are in lower case, as on the wire.
+    /// Like the keys of `names`, in lower case and in wire format.
     apex: Vec<u8>,
-    /// For A, and for AAAA.
+    /// The apex's A responses, then its AAAA responses.
     addresses: [[Slot; ORDERS]; 2],
     names: BTreeMap<Vec<u8>, [Slot; KINDS.len()]>,
     no_such_name: Slot,
@@ -50,7 +50,7 @@ impl<Z: Zone> Prepared<Z> {
         }
     }
 
-    /// The answer, unless it is a rare one. `dice` decides the order of addresses.
+    /// Returns the cached response, or `None` for an uncommon query. `random` selects the order of addresses.
     pub(super) fn find(&self, query: &Query<'_>, dice: u8) -> Option<&Template> {
         let kind = RecordType::from(query.kind);
         let column = KINDS.iter().position(|known| *known == kind)?;
@@ -74,7 +74,7 @@ impl<Z: Zone> Prepared<Z> {
         let mut bytes = Vec::new();
         let mut encoder = BinEncoder::new(&mut bytes);
         if expected == ResponseCode::NXDomain {
-            // It follows questions of any length: a pointer would point astray.
+            // This response is reused for questions of any length, so compression pointers would be wrong.
             encoder.set_name_encoding(NameEncoding::Uncompressed);
         }
         response.emit(&mut encoder).ok()?;
@@ -84,9 +84,11 @@ impl<Z: Zone> Prepared<Z> {
     }
 }
 
-/// A name, and each that is above it.
+/// Iterates over a name and its ancestors.
 fn suffixes(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::successors(Some(name), |name| {
         name.get(1 + usize::from(*name.first()?)..).filter(|rest| !rest.is_empty())
     })
 }
+
+//~ Prepared>AnswerCache of>new dice>random KINDS>CACHED_TYPES ORDERS>ADDRESS_ORDERS

@@ -1,4 +1,4 @@
-//! What the name server needs of the node.
+//! The inputs of the DNS server.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -7,17 +7,17 @@ use tokio::sync::watch;
 
 use crate::Metrics;
 
-/// What the name server needs of the node. Cheap to clone.
+/// The configuration and shared state of the DNS server. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// The cluster as this node sees it: its domain, and who is fit to be named.
+    /// This node's view of the cluster, which has the domain and the healthy nodes.
     pub view: watch::Receiver<Arc<ClusterView>>,
-    /// Where it is asked, over UDP and TCP; empty for nowhere.
+    /// The addresses to listen on, over UDP and TCP. Empty disables DNS.
     pub listen: Vec<SocketAddr>,
-    /// Connections over TCP at a time, of all addresses together.
+    /// Maximum number of concurrent TCP connections, across all addresses.
     pub connections: usize,
-    /// Answers a second over UDP for each network of clients; 0 for no limit.
+    /// Maximum UDP responses per second to each client network; 0 for no limit.
     pub rate_limit_per_s: u32,
-    /// What it counts.
+    /// The server's counters and status.
     pub metrics: Metrics,
 }

@@ -1,5 +1,5 @@
-//! Datagrams that are answered from the address that was asked. A socket for all addresses, as systemd's is, would answer from the
-//! one that the route prefers, and resolvers drop that.
+//! Sends each UDP response from the address that received the query. A wildcard socket, such as systemd's, would
+//! otherwise use the route's preferred source address, and resolvers drop such responses.
 
 use std::{
     io::{self, IoSlice, IoSliceMut},
@@ -14,13 +14,13 @@ use nix::{
 };
 use socket2::{MsgHdr, SockAddr, SockRef};
 
-/// A socket that knows where the last question went to.
+/// A UDP socket that remembers the destination address of the last query.
 pub(super) struct Datagrams {
     socket: UdpSocket,
-    /// The one control message that the kernel gives with a question, and is given back with the answer; empty where the socket has
-    /// one address.
+    /// The packet-info control message, received with a query and sent back with the response. Empty if the socket is
+    /// bound to a single address.
     control: Vec<u8>,
-    /// Where the number of the device is in it.
+    /// Offset of the interface index in `control`.
     device_at: usize,
 }
 
@@ -32,7 +32,7 @@ impl Datagrams {
                 setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
                 (nix::cmsg_space!(in_pktinfo), offset_of!(in_pktinfo, ipi_ifindex))
             }
-            // Also for IPv4 at a socket that takes both.
+            // This also covers IPv4 on a dual-stack socket.
             SocketAddr::V6(_) => {
                 setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
                 (nix::cmsg_space!(in6_pktinfo), offset_of!(in6_pktinfo, ipi6_ifindex))
@@ -41,7 +41,7 @@ impl Datagrams {
         Ok(Self { socket, control, device_at: size_of::<cmsghdr>() + device_at })
     }
 
-    /// The next question's length, and who asks.
+    /// Receives a query. Returns its length and the client's address.
     pub(super) fn receive(&mut self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
         if self.control.is_empty() {
             return self.socket.recv_from(buffer);
@@ -55,13 +55,13 @@ impl Datagrams {
         Ok((got.bytes, client.ok_or(io::ErrorKind::InvalidData)?))
     }
 
-    /// Answers the last question, without waiting for room.
+    /// Responds to the last query. Fails instead of blocking if the send buffer is full.
     pub(super) fn answer(&mut self, bytes: &[u8], client: SocketAddr) -> io::Result<usize> {
         let (socket, to) = (SockRef::from(&self.socket), SockAddr::from(client));
         if self.control.is_empty() {
             return socket.send_to_with_flags(bytes, &to, MSG_DONTWAIT);
         }
-        // Without the device: the way back may be another.
+        // Clear the interface index: the return route may use another interface.
         self.control[self.device_at..][..size_of::<u32>()].fill(0);
         let parts = [IoSlice::new(bytes)];
         socket.sendmsg(&MsgHdr::new().with_addr(&to).with_buffers(&parts).with_control(&self.control), MSG_DONTWAIT)
@@ -89,3 +89,5 @@ mod tests {
         }
     }
 }
+
+//~ Datagrams>ReplySocket device_at>ifindex_offset answer>reply the_answer_comes_from_the_address_that_was_asked>response_is_sent_from_the_queried_address

@@ -1,4 +1,4 @@
-//! From any DNS request to its response, by hickory; the decision itself is a [`Zone`]'s.
+//! The general request path: hickory parses and encodes the messages, and a [`Zone`] supplies the records.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -7,28 +7,29 @@ use hickory_proto::{
     rr::{DNSClass, Name, Record, RecordType},
 };
 
-/// What every client takes over UDP.
+/// The UDP payload size that every client accepts.
 pub(super) const MIN_UDP_PAYLOAD: u16 = 512;
-/// The largest UDP answer: fits each path without fragments (DNS flag day 2020).
+/// The largest UDP response. It avoids IP fragmentation on common paths (DNS flag day 2020).
 pub(super) const MAX_UDP_PAYLOAD: u16 = 1_232;
 
-/// How much room there is for records. What does not fit is answered without any, and with TC=1: ask again over TCP.
+/// The size limit of a response. A larger response is sent without records and with TC=1, so the client retries over
+/// TCP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
-    /// The client has asked too much.
+    /// No records, because the client is over the rate limit.
     None,
-    /// As much as the client says that it takes.
+    /// The UDP payload size that the client advertises.
     Datagram,
-    /// Enough.
+    /// No limit (TCP).
     Stream,
 }
 
-/// What a zone says to one question.
+/// A zone's response to one question.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Reply {
     /// NOERROR, NXDOMAIN, REFUSED…
     pub(super) code: ResponseCode,
-    /// Whether it comes from the zone.
+    /// The AA flag.
     pub(super) authoritative: bool,
     /// The answer section.
     pub(super) answers: Vec<Record>,
@@ -45,18 +46,18 @@ impl Reply {
     }
 }
 
-/// Who knows the answers, of one moment.
+/// A snapshot of a DNS zone.
 pub(super) trait Zone: Send + Sync + 'static {
-    /// The answer to one question. `asked` is in the case that the client used; owner names keep it.
+    /// Answers one question. `qname` has the client's letter case, which owner names preserve.
     fn reply(&self, asked: &Name, kind: RecordType, class: DNSClass) -> Reply;
     /// All names that exist, the apex first.
     fn names(&self) -> Vec<Name>;
 }
 
-/// The bytes of the response to those of a request; `None` where there is none.
+/// Returns the encoded response to an encoded request, or `None` if nothing should be sent.
 pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<u8>> {
     let &[id_high, id_low, flags, _, ref counts @ ..] = bytes.first_chunk::<12>()?;
-    // hickory reserves room for as many records as the header claims: one question is all that is meant, and few besides.
+    // hickory allocates space for as many records as the header claims, so accept only one question and a few records.
     let request =
         matches!(counts, [0, 1, 0, 0..=1, 0, 0..=1, 0, 0..=2]).then(|| Message::from_vec(bytes).ok()).flatten();
     let Some(request) = request else {
@@ -65,7 +66,7 @@ pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<
     };
     let response = if room == Room::None { with_reply(&request, Reply::default()) } else { response(zone, &request) };
     let whole =
-        response.to_vec().inspect_err(|error| tracing::debug!(%error, "a DNS answer could not be encoded")).ok()?;
+        response.to_vec().inspect_err(|error| tracing::debug!(%error, "failed to encode a DNS response")).ok()?;
     match room {
         Room::Stream => Some(whole),
         Room::Datagram if whole.len() <= usize::from(response.max_payload()) => Some(whole),
@@ -73,7 +74,7 @@ pub(super) fn respond(zone: &impl Zone, bytes: &[u8], room: Room) -> Option<Vec<
     }
 }
 
-/// The whole response.
+/// Builds the response, without truncating it.
 pub(super) fn response(zone: &impl Zone, request: &Message) -> Message {
     with_reply(request, decide(zone, request))
 }
@@ -88,7 +89,7 @@ fn decide(zone: &impl Zone, request: &Message) -> Reply {
     }
     let reply = || zone.reply(asked.name(), asked.query_type(), asked.query_class());
     catch_unwind(AssertUnwindSafe(reply)).unwrap_or_else(|_| {
-        tracing::error!(name = %asked.name(), kind = %asked.query_type(), "a DNS answer panicked; this is a bug");
+        tracing::error!(name = %asked.name(), kind = %asked.query_type(), "panic while answering a DNS query; this is a bug");
         Reply::error(ResponseCode::ServFail)
     })
 }
@@ -109,3 +110,5 @@ fn with_reply(request: &Message, reply: Reply) -> Message {
     });
     response
 }
+
+//~ Room>SizeLimit room>size_limit asked#0>qname asked#1>question

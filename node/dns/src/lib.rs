@@ -1,4 +1,7 @@
-//! Authoritative DNS for the cluster's domain, over UDP and TCP. The answers are `autoradio_policy::dns`'s.
+//! The authoritative DNS server for the cluster's domain, over UDP and TCP.
+//!
+//! Read [`start`] and [`Context`] first. The records come from a pure function of the cluster view; this crate adds
+//! sockets, caching and rate limiting. [`lookup`] is the DNS client of `radioctl doctor`.
 
 mod answer_cache;
 mod context;
@@ -37,15 +40,15 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::{rate_limit::RateLimit, server::Server};
 
-/// Before an address that cannot be listened on is tried again: the first wait, and the longest.
+/// Initial and maximum delay before a failed bind is retried.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// Why DNS is not served on an address.
+/// A failure to listen on an address.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen for DNS on {address}: {reason}; free it, or choose another by --dns-listen")]
+#[error("cannot listen for DNS on {address}: {reason}; free the port, or choose another address with --dns-listen")]
 struct DnsError {
     address: SocketAddr,
-    /// With the program that has the port, where this process may know it.
+    /// Names the program that holds the port, if this process is allowed to find out.
     reason: String,
 }
 
@@ -55,13 +58,13 @@ impl DnsError {
     }
 }
 
-/// How long the loops of an address are given to end; they do at once.
+/// How long to wait for the socket loops to stop. They normally stop at once.
 const END_LIMIT: Duration = Duration::from_secs(5);
 
-/// Serves the cluster's domain on all of `ctx.listen` whenever there is one, until the node stops. What cannot be
-/// listened on is tried again, and said in `ctx.metrics.state`.
+/// Serves DNS on all of `ctx.listen` whenever the cluster has a domain, until the node stops. A failed bind is retried,
+/// and reported in `ctx.metrics.state`.
 pub fn start(ctx: Context, lasting: &Lasting) {
-    lasting.keep("the owner of DNS", ctx, |ctx, stop| Box::pin(keep(ctx, stop)));
+    lasting.keep("DNS server", ctx, |ctx, stop| Box::pin(keep(ctx, stop)));
 }
 
 async fn keep(ctx: &Context, stop: CancellationToken) {
@@ -77,7 +80,7 @@ async fn keep(ctx: &Context, stop: CancellationToken) {
             found = views.until(has_domain) => if found.is_err() { return },
         }
         let (own_stop, tasks) = (stop.child_token(), TaskTracker::new());
-        // Also where this breaks off: who comes next needs the ports.
+        // The guard also stops the loops if this task aborts, because its replacement needs the ports.
         let ended = own_stop.clone().drop_guard();
         tokio::select! {
             () = stop.cancelled() => {}
@@ -87,12 +90,12 @@ async fn keep(ctx: &Context, stop: CancellationToken) {
         drop(ended);
         tasks.close();
         if timeout(END_LIMIT, tasks.wait()).await.is_err() {
-            tracing::warn!("DNS did not end on all addresses in {END_LIMIT:?}");
+            tracing::warn!("some DNS sockets did not close within {END_LIMIT:?}");
         }
         if stop.is_cancelled() {
             return;
         }
-        tracing::info!("the cluster has no domain any more: no DNS queries are answered");
+        tracing::info!("the cluster's domain was unset; no longer answering DNS queries");
     }
 }
 
@@ -100,7 +103,7 @@ fn has_domain(view: &Arc<ClusterView>) -> bool {
     view.settings.domain().is_some()
 }
 
-/// Answers on each address as soon as it can be listened on; goes on until it is dropped.
+/// Serves each address as soon as it can be bound. Runs until the future is dropped.
 async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
     let (zones, limit) = (ctx.view.clone(), RateLimit::new(ctx.rate_limit_per_s));
     let server = Server::new(zones, limit, ctx.connections, ctx.metrics.clone(), stop.clone(), tasks.clone());
@@ -125,8 +128,10 @@ async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
         };
         let error = DnsError::of(address, error).await;
         if ctx.metrics.state.set(error.to_string().into()) {
-            tracing::warn!("no DNS here: {error}; trying again");
+            tracing::warn!("DNS is unavailable: {error}; retrying");
         }
         tokio::time::sleep(backoff.step()).await;
     }
 }
+
+//~ END_LIMIT>SHUTDOWN_TIMEOUT lasting>supervisor keep#2>run left>unbound RETRY>BIND_BACKOFF

@@ -1,4 +1,4 @@
-//! Asks other name servers, for `radioctl doctor`. Nothing is cached, and nothing is decided by their answers.
+//! Queries other name servers for `radioctl doctor`. The results are only reported, and are never cached.
 
 use std::{
     collections::BTreeSet,
@@ -14,28 +14,33 @@ use hickory_proto::{
 };
 use tokio::{net::UdpSocket, time::timeout};
 
-/// How long an answer is waited for, and how often the question is sent.
+/// How long to wait for a response to each attempt.
 const ANSWER_LIMIT: Duration = Duration::from_millis(1_500);
 const TRIES: usize = 2;
-/// Room for thirteen name servers with their glue.
+/// Enough for 13 name servers with their glue records.
 const PAYLOAD_BYTES: u16 = 1_232;
-/// Servers of the zone above that are tried.
+/// Maximum number of the parent zone's name servers to try.
 const SERVERS_MAX: usize = 3;
 const PORT: u16 = 53;
 
-/// Whether a server answers for a domain over UDP.
+/// Checks that a server is authoritative for a domain over UDP.
 ///
 /// # Errors
-/// Why not.
+/// The server does not respond, returns an error, or is not authoritative.
 pub async fn probe(server: SocketAddr, domain: &str) -> io::Result<()> {
     let answer = ask(server, &name(domain)?, RecordType::SOA, false).await?;
-    if answer.metadata.authoritative { Ok(()) } else { Err(io::Error::other("another name server answers there")) }
+    if answer.metadata.authoritative {
+        Ok(())
+    } else {
+        Err(io::Error::other("another name server answers at that address"))
+    }
 }
 
-/// What the zone above says of a domain. It is asked itself: a resolver would repeat what the domain's own servers say.
+/// Looks up a domain's delegation. Queries the parent zone directly, because a resolver would return the domain's own
+/// NS records.
 ///
 /// # Errors
-/// The resolver, or all servers of that zone, give no answer.
+/// The resolver does not respond, or none of the parent zone's servers does.
 pub async fn delegation(resolver: IpAddr, domain: &str) -> io::Result<Delegation> {
     let (resolver, domain) = (SocketAddr::new(resolver, PORT), name(domain)?);
     let (parent, hosts) = parent(resolver, &domain).await?;
@@ -57,7 +62,7 @@ pub async fn delegation(resolver: IpAddr, domain: &str) -> io::Result<Delegation
     Err(failure)
 }
 
-/// The nearest zone above a domain, and its name servers.
+/// Finds the closest parent zone of a domain, and its name servers.
 async fn parent(resolver: SocketAddr, domain: &Name) -> io::Result<(Name, Vec<Name>)> {
     let mut zone = domain.base_name();
     while !zone.is_root() {
@@ -67,10 +72,10 @@ async fn parent(resolver: SocketAddr, domain: &Name) -> io::Result<(Name, Vec<Na
         }
         zone = zone.base_name();
     }
-    Err(io::Error::other(format!("{} knows no zone above it", resolver.ip())))
+    Err(io::Error::other(format!("the resolver {} found no parent zone", resolver.ip())))
 }
 
-/// A name's addresses; none where it does not resolve.
+/// Returns a host's addresses; empty if it does not resolve.
 async fn resolve(resolver: SocketAddr, host: &Name) -> BTreeSet<IpAddr> {
     let (v4, v6) = tokio::join!(ask(resolver, host, RecordType::A, true), ask(resolver, host, RecordType::AAAA, true));
     addresses(v4.iter().chain(&v6).flat_map(|message| &message.answers))
@@ -92,9 +97,9 @@ async fn ask(server: SocketAddr, name: &Name, kind: RecordType, recursive: bool)
     let failed = |why: String| io::Error::other(format!("{} {why}", server.ip()));
     let answer = exchange(server, &question).await.map_err(|error| failed(format!("does not answer ({error})")))?;
     match answer.metadata.response_code {
-        _ if answer.metadata.truncation => Err(failed("truncates its answer".into())),
+        _ if answer.metadata.truncation => Err(failed("sent a truncated response".into())),
         ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
-        code => Err(failed(format!("answers \"{code}\" for {}", text(name)))),
+        code => Err(failed(format!("returned \"{code}\" for {}", text(name)))),
     }
 }
 
@@ -123,3 +128,5 @@ fn name(domain: &str) -> io::Result<Name> {
 fn text(name: &Name) -> String {
     name.to_lowercase().to_ascii().trim_end_matches('.').to_owned()
 }
+
+//~ ANSWER_LIMIT>RESPONSE_TIMEOUT TRIES>ATTEMPTS ask>query

@@ -1,25 +1,25 @@
-//! What the name server counts.
+//! The DNS server's metrics.
 
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
 use crate::DnsState;
 
-/// What the name server counts, and how it is. Cheap to clone, all clones are one.
+/// The DNS server's counters and status. Clones share the same values.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     /// Queries answered.
     pub queries_total: Counter,
-    /// Queries dropped by a bound.
+    /// Queries dropped because of the rate limit, the connection limit or a full send buffer.
     pub dropped_total: Counter,
-    /// Whether queries are answered, in words.
+    /// Whether the server is answering queries, as status text.
     pub state: DnsState,
 }
 
 impl Metrics {
-    /// Adds them to a registry.
+    /// Registers the counters.
     pub fn register(&self, registry: &mut Registry) {
         // prometheus-client adds `_total` itself.
         registry.register("dns_queries", "DNS queries answered", self.queries_total.clone());
-        registry.register("dns_dropped", "DNS queries dropped by a bound", self.dropped_total.clone());
+        registry.register("dns_dropped", "DNS queries dropped because a limit was reached", self.dropped_total.clone());
     }
 }

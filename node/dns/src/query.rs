@@ -1,21 +1,22 @@
-//! An ordinary query, read in place: one question of the class IN, and at most an OPT record of version 0 (RFC 1035 §4.1, RFC 6891).
-//! Whatever else comes is hickory's to read.
+//! Zero-copy parser for ordinary queries: one question of class IN, and at most one OPT record of version 0 (RFC 1035
+//! §4.1, RFC 6891). hickory parses all other messages.
 
 use crate::handler::{MAX_UDP_PAYLOAD, MIN_UDP_PAYLOAD};
 
 pub(super) const HEADER_BYTES: usize = 12;
 pub(super) const NAME_BYTES_MAX: usize = 255;
-/// Type and class, after a question's name.
+/// Length of the type and class that follow a question's name.
 pub(super) const AFTER_NAME_BYTES: usize = 4;
-/// An OPT record without options.
+/// Length of an OPT record without options.
 const OPT_BYTES: usize = 11;
 const OPT: u8 = 41;
-/// Bits of the header's flags: response and opcode; recursion desired and checking disabled, which an answer repeats; of an answer that
-/// says to ask over TCP.
+/// The header's QR and opcode bits, which are all zero in a standard query.
 const NO_QUERY: u16 = 0xf800;
+/// The RD and CD bits, which a response copies from the query.
 const REPEATED: u16 = 0x0110;
+/// The QR and TC bits.
 const TRUNCATED: u16 = 0x8200;
-/// Of OPT's flags, the first byte.
+/// The DO bit, in the first byte of the OPT record's flags.
 const DNSSEC_OK: u8 = 0x80;
 
 /// An ordinary query.
@@ -23,31 +24,31 @@ const DNSSEC_OK: u8 = 0x80;
 pub(super) struct Query<'a> {
     id: u16,
     flags: u16,
-    /// The whole question, in the case that it was asked in.
+    /// The whole question section, in the client's letter case.
     question: &'a [u8],
-    /// Its name, as labels with their lengths.
+    /// The queried name, as length-prefixed labels.
     pub(super) name: &'a [u8],
     pub(super) kind: u16,
-    /// The payload that both sides take, and the first byte of the flags.
+    /// The negotiated UDP payload size, and the first byte of the EDNS flags.
     edns: Option<(u16, u8)>,
 }
 
-/// An answer without what each query has of its own: id, question and OPT.
+/// An encoded response without the parts that vary by query: id, question and OPT record.
 #[derive(Clone, Debug)]
 pub(super) struct Template {
     pub(super) flags: u16,
-    /// Of answers, authorities and additionals.
+    /// Record counts of the answer, authority and additional sections.
     pub(super) counts: [u16; 3],
     pub(super) records: Vec<u8>,
 }
 
 impl Template {
-    /// Ask again over TCP.
+    /// An empty response that makes the client retry over TCP.
     pub(super) const TRUNCATED: Self = Self { flags: TRUNCATED, counts: [0; 3], records: Vec::new() };
 }
 
 impl<'a> Query<'a> {
-    /// `None` for what is not ordinary.
+    /// Returns `None` unless the message is an ordinary query.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let [id_high, id_low, flags_high, flags_low, 0, 1, 0, 0, 0, 0, 0, additionals, ref body @ ..] = *bytes else {
             return None;
@@ -65,13 +66,13 @@ impl<'a> Query<'a> {
         (flags & NO_QUERY == 0).then_some(Self { id, flags, question, name, kind, edns })
     }
 
-    /// Whether who asks takes this answer in a datagram.
+    /// Whether the response fits the client's UDP payload size.
     pub(super) fn fits_udp(&self, template: &Template) -> bool {
         let (most, opt) = self.edns.map_or((MIN_UDP_PAYLOAD, 0), |(payload, _)| (payload, OPT_BYTES));
         HEADER_BYTES + self.question.len() + template.records.len() + opt <= usize::from(most)
     }
 
-    /// Appends the answer.
+    /// Appends the response to `out`.
     pub(super) fn answer(&self, template: &Template, out: &mut Vec<u8>) {
         let [answers, authorities, additionals] = template.counts;
         let (flags, opt) = (template.flags | self.flags & REPEATED, u16::from(self.edns.is_some()));
@@ -86,7 +87,7 @@ impl<'a> Query<'a> {
     }
 }
 
-/// That of the name which `bytes` begin with, if it has no pointer.
+/// Returns the length of the name at the start of `bytes`, unless it has a compression pointer.
 fn name_length(bytes: &[u8]) -> Option<usize> {
     let mut at = 0;
     while at < NAME_BYTES_MAX {
@@ -99,7 +100,7 @@ fn name_length(bytes: &[u8]) -> Option<usize> {
     None
 }
 
-/// Its options (cookies, the client's subnet) are passed over: none is answered.
+/// Parses an OPT record. Its options (cookies, client subnet) are ignored.
 fn read_opt(record: &[u8]) -> Option<(u16, u8)> {
     let [0, 0, OPT, high, low, 0, 0, flags, _, length_high, length_low, ref options @ ..] = *record else {
         return None;
@@ -107,3 +108,5 @@ fn read_opt(record: &[u8]) -> Option<(u16, u8)> {
     let payload = u16::from_be_bytes([high, low]).clamp(MIN_UDP_PAYLOAD, MAX_UDP_PAYLOAD);
     (options.len() == usize::from(u16::from_be_bytes([length_high, length_low]))).then_some((payload, flags))
 }
+
+//~ NO_QUERY>NON_QUERY_BITS REPEATED>ECHOED_BITS read>parse read_opt>parse_opt answer>write_response most>max_bytes

@@ -1,8 +1,8 @@
-//! Response rate limiting: a token bucket for each client network, so that nobody uses us to flood somebody else.
+//! Response rate limiting: a token bucket per client network, which prevents amplification attacks.
 //!
-//! Networks find their bucket by a hash with a key of this process. So a flood with forged addresses fills no table and
-//! pushes nobody out: it spreads over all buckets, of which each bears far more than its part, and honest resolvers are
-//! answered during it as before. Pure but for the key: the caller says what time it is.
+//! A keyed hash maps each network to one of a fixed number of buckets. A flood with spoofed addresses therefore fills
+//! no table and evicts no client. It spreads thinly over all buckets, so legitimate resolvers still get responses. The
+//! hash key is random per process; the caller supplies the time.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -11,42 +11,43 @@ use std::{
     time::Duration,
 };
 
-/// Answers a second and network. A large resolver farm asks a zone with a TTL of 10 s far less often.
+/// Responses per second and network. Even a large resolver farm queries a zone with a 10 s TTL far less often.
 pub const DEFAULT_RATE_PER_S: u32 = 200;
-/// A network may have the answers of two seconds at once.
+/// A network may use two seconds' worth of tokens in one burst.
 const BURST_NS: u64 = 2_000_000_000;
-/// Buckets: 512 KiB. At the default rate, a flood of 13 million questions a second empties them.
+/// The buckets take 512 KiB. At the default rate, it takes 13 million queries per second to drain them all.
 const BUCKETS: usize = 65_536;
 
 /// What to do with a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Answer it.
+    /// Respond normally.
     Answer,
-    /// Answer it empty with TC=1: a real client asks again over TCP, a forged address gets no amplification.
+    /// Send an empty response with TC=1. A real client retries over TCP, and a spoofed query is not amplified.
     Slip,
-    /// Say nothing.
+    /// Do not respond.
     Drop,
 }
 
-/// Token buckets by /24 and /56, for all threads, without a lock.
+/// Lock-free token buckets per /24 (IPv4) or /56 (IPv6), shared by all threads.
 #[derive(Debug)]
 pub(super) struct RateLimit {
-    /// When each will be full again, in nanoseconds. The lowest bit is whether its last refusal slipped.
+    /// When each bucket will be full again, in nanoseconds. The lowest bit records whether its last rejection was a
+    /// slip.
     buckets: Vec<AtomicU64>,
-    /// What one answer costs.
+    /// The time in which a bucket gains one token.
     answer_ns: u64,
     key: RandomState,
 }
 
 impl RateLimit {
-    /// `None` for a rate of 0: no limit.
+    /// Returns `None` for a rate of 0, which means no limit.
     pub(super) fn new(rate_per_s: u32) -> Option<Self> {
         let answer_ns = 1_000_000_000_u64.checked_div(rate_per_s.into())?;
         Some(Self { buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect(), answer_ns, key: RandomState::new() })
     }
 
-    /// Takes a token of the client's network.
+    /// Takes a token from the bucket of the client's network.
     pub(super) fn take(&self, client: IpAddr, now: Duration) -> Verdict {
         let bucket = &self.buckets[self.key.hash_one(network(client)) as usize % BUCKETS];
         let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
@@ -62,7 +63,7 @@ impl RateLimit {
     }
 }
 
-/// The client's /24 or /56, as what one site usually has.
+/// The client's /24 or /56, the usual allocation of one site.
 fn network(client: IpAddr) -> Ipv6Addr {
     match client {
         IpAddr::V4(v4) => Ipv6Addr::from_bits(u128::from(v4.to_bits() & 0xffff_ff00)),
@@ -114,21 +115,22 @@ mod tests {
         assert_eq!(network(ip("::ffff:192.0.2.1")), network(ip("192.0.2.7")));
     }
 
-    /// After a flood with forged addresses no new resolver was answered for as long as anybody at all went on asking.
+    /// A flood with spoofed addresses must not lock out new resolvers, even while other clients keep querying.
     #[test]
     fn honest_resolvers_are_answered_during_a_flood_with_forged_addresses_and_after_it() {
         let limit = RateLimit::new(DEFAULT_RATE_PER_S).unwrap();
         let honest = |second: u32| IpAddr::V4((0x0a00_0000 + (second << 8)).into());
-        // 100,000 questions a second for ten seconds, each from a network of its own; a new resolver comes each second.
+        // 100,000 queries per second for ten seconds, each from a different network. A new resolver appears each
+        // second.
         for second in 0..10 {
             for i in 0..100_000_u32 {
                 let now = Duration::from_secs(second.into()) + Duration::from_micros(u64::from(i) * 10);
                 let forged = IpAddr::V4((((second * 100_000 + i) << 8) | 0x4000_0000).into());
-                assert_eq!(limit.take(forged, now), Verdict::Answer, "which is no amplification of any address");
+                assert_eq!(limit.take(forged, now), Verdict::Answer, "one response per network is not amplification");
             }
             assert_eq!(limit.take(honest(second), Duration::from_secs((second + 1).into())), Verdict::Answer);
         }
-        // A resolver with many clients behind it, which goes on all the time.
+        // A resolver with many clients, which queries continuously.
         for i in 0..1_000 {
             let now = Duration::from_secs(11) + Duration::from_millis(i * 5);
             assert_eq!(limit.take(ip("192.0.2.1"), now), Verdict::Answer);
@@ -143,3 +145,5 @@ mod tests {
         assert_ne!(limit.take(ip("192.0.2.1"), Duration::from_secs(9)), Verdict::Answer);
     }
 }
+
+//~ answer_ns>token_interval_ns the_rate_is_set_or_off>rate_is_configurable_and_zero_disables_the_limit honest_resolvers_are_answered_during_a_flood_with_forged_addresses_and_after_it>resolvers_are_answered_during_and_after_a_spoofed_flood

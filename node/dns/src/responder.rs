@@ -1,4 +1,4 @@
-//! From the bytes of a request to those of its response. For an ordinary query nothing is allocated, locked or logged.
+//! Turns an encoded request into an encoded response. An ordinary query needs no allocation, lock or logging.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -14,7 +14,7 @@ use crate::{
     zone::seed,
 };
 
-/// What answers on one socket or connection.
+/// Responds to the queries of one socket or connection.
 pub(super) struct Responder<Z> {
     server: Arc<Server<Z>>,
     zones: watch::Receiver<Arc<Z>>,
@@ -29,7 +29,7 @@ impl<Z: Zone> Responder<Z> {
         Self { server, zones, prepared, dice: Dice::new(seed()) }
     }
 
-    /// Appends the response to a datagram; false where nothing is to be sent.
+    /// Appends the response to a UDP request. Returns false if nothing should be sent.
     pub(super) fn over_udp(&mut self, request: &[u8], client: IpAddr, out: &mut Vec<u8>) -> bool {
         let Server { limit, started, metrics, .. } = &*self.server;
         match limit.as_ref().map_or(Verdict::Answer, |limit| limit.take(client, started.elapsed())) {
@@ -42,13 +42,14 @@ impl<Z: Zone> Responder<Z> {
         }
     }
 
-    /// The same over TCP, without a limit: the address is proven, and connections are bounded.
+    /// Appends the response to a TCP request. There is no rate limit: the address cannot be spoofed, and connections
+    /// are limited.
     pub(super) fn over_tcp(&mut self, request: &[u8], out: &mut Vec<u8>) -> bool {
         self.respond(request, Room::Stream, out)
     }
 
     fn respond(&mut self, request: &[u8], room: Room, out: &mut Vec<u8>) -> bool {
-        // A response is never answered, or two servers would talk for ever.
+        // Never respond to a response, or two servers could loop forever.
         if request.len() < HEADER_BYTES || request[2] & 0x80 != 0 {
             return false;
         }
@@ -69,3 +70,5 @@ impl<Z: Zone> Responder<Z> {
         handler::respond(&*self.prepared.zone, request, room).map(|response| out.extend(response)).is_some()
     }
 }
+
+//~ prepared>cache dice>rng

@@ -1,5 +1,5 @@
-//! What the loops of all sockets share, and their owner. An answer is made in the loop that read the question, so that nothing piles
-//! up: the kernel drops what comes faster.
+//! Runs and supervises the socket loops. The loop that reads a query also responds to it, so nothing queues up in the
+//! process: under overload, the kernel drops the excess.
 
 use std::{
     io,
@@ -21,10 +21,10 @@ use crate::{
     tcp, udp,
 };
 
-/// Waits before a failed socket is tried again: the first, and the longest.
+/// Initial and maximum delay before a failed socket is reopened.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
-/// What all loops share.
+/// The state shared by all socket loops.
 pub(super) struct Server<Z> {
     pub(super) zones: watch::Receiver<Arc<Z>>,
     prepared: Mutex<Arc<Prepared<Z>>>,
@@ -37,7 +37,7 @@ pub(super) struct Server<Z> {
 }
 
 impl<Z: Zone> Server<Z> {
-    /// With places for so many connections over TCP.
+    /// `connections` is the maximum number of concurrent TCP connections.
     pub(super) fn new(
         zones: watch::Receiver<Arc<Z>>,
         limit: Option<RateLimit>,
@@ -51,9 +51,10 @@ impl<Z: Zone> Server<Z> {
         Arc::new(Self { zones, prepared, limit, started: Instant::now(), connections, metrics, stop, tasks })
     }
 
-    /// The answers of the newest zone, which `zones` has seen then. Each loop comes here once for each zone that it is asked in.
+    /// Returns the cache of the newest zone, and marks that zone as seen in `zones`. Each loop calls this at most once
+    /// per zone.
     pub(super) fn prepared(&self, zones: &mut watch::Receiver<Arc<Z>>) -> Arc<Prepared<Z>> {
-        // It is replaced whole or not at all.
+        // Poisoning is harmless, because the value is replaced in a single assignment.
         let mut prepared = self.prepared.lock().unwrap_or_else(PoisonError::into_inner);
         let zone = zones.latest();
         if !Arc::ptr_eq(&prepared.zone, &zone) {
@@ -84,7 +85,7 @@ impl<Z: Zone> Server<Z> {
     }
 }
 
-/// Runs a socket's loop until the server stops; after an error or a panic it makes the socket anew, with back-off.
+/// Runs a socket's loop until the server stops. After an error or a panic, reopens the socket with backoff.
 async fn supervise<S, Z, F>(
     server: Arc<Server<Z>>,
     name: String,
@@ -99,7 +100,7 @@ async fn supervise<S, Z, F>(
     loop {
         let began = Instant::now();
         let ended = match socket.take().map_or_else(&make, Ok) {
-            // A task of its own, so that a panic ends the loop and not its supervisor.
+            // Spawn a separate task, so that a panic does not end this supervisor.
             Ok(socket) => match tokio::spawn(run(server.clone(), socket)).await {
                 Ok(result) => result,
                 Err(error) => Err(io::Error::other(error)),
@@ -113,7 +114,7 @@ async fn supervise<S, Z, F>(
             wait = BACK_OFF.0;
         }
         if let Err(error) = ended {
-            tracing::warn!(%name, %error, wait_ms = wait.as_millis(), "a DNS socket failed; making it anew");
+            tracing::warn!(%name, %error, wait_ms = wait.as_millis(), "a DNS socket failed; reopening it");
         }
         tokio::select! {
             () = sleep(autoradio_process::backoff::jittered(wait)) => {}
@@ -122,3 +123,5 @@ async fn supervise<S, Z, F>(
         wait = (wait * 2).min(BACK_OFF.1);
     }
 }
+
+//~ prepared>cache BACK_OFF>BACKOFF

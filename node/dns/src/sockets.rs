@@ -11,16 +11,17 @@ use autoradio_process::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
-/// An address has a UDP socket for each core, over which the kernel spreads clients; so many answer more than a gigabit brings.
+/// Each address gets one UDP socket per core, up to this number, and the kernel spreads clients over them. Eight can
+/// serve more than a gigabit link.
 const UDP_SOCKETS_MAX: usize = 8;
-/// Connections that wait to be accepted.
+/// Maximum number of connections waiting to be accepted.
 const TCP_BACKLOG: i32 = 128;
-/// How often another port is tried where the system chose one that UDP does not have free.
+/// For port 0: how many ports to try, because the chosen TCP port may be in use for UDP.
 const PORT_TRIES: usize = 16;
 
 /// The sockets of one address.
 pub(super) struct Sockets {
-    /// With the port that the system chose where 0 was asked for.
+    /// The bound address. If port 0 was requested, this has the port that the system chose.
     pub(super) address: SocketAddr,
     pub(super) tcp: TcpListener,
     pub(super) udp: Vec<UdpSocket>,
@@ -41,15 +42,15 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<Sockets> {
 fn bind_once(address: SocketAddr) -> io::Result<Sockets> {
     let tcp = bind_tcp(address)?;
     let address = tcp.local_addr()?;
-    // The first without SO_REUSEPORT would refuse the second; a foreign server on the port is found by TCP's bind,
-    // and by this probe where it only has UDP.
+    // Binding TCP detects another server on the port, unless that server only uses UDP. This probe without SO_REUSEPORT
+    // detects it too. The probe must be closed, or it would block the shared sockets.
     drop(udp_socket(address, false)?);
     let cores = available_parallelism().map_or(1, NonZero::get);
     let udp = (0..cores.min(UDP_SOCKETS_MAX)).map(|_| bind_udp(address)).collect::<io::Result<_>>()?;
     Ok(Sockets { address, tcp, udp })
 }
 
-/// The TCP listener.
+/// Returns the inherited TCP listener for the address, or binds a new one.
 pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     if let Some(listener) = inherited::tcp_listener(address)? {
         return TcpListener::from_std(listener);
@@ -65,7 +66,7 @@ pub(super) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-/// One of the UDP sockets.
+/// Returns the inherited UDP socket for the address, or binds a new one that shares the port.
 pub(super) fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
     Ok(udp_socket(address, true)?.into())
 }
@@ -82,3 +83,5 @@ fn udp_socket(address: SocketAddr, share_port: bool) -> io::Result<Socket> {
     socket.bind(&address.into())?;
     Ok(socket)
 }
+
+//~ PORT_TRIES>PORT_ATTEMPTS

@@ -1,4 +1,4 @@
-//! Whether this node answers DNS, in words for `Load.dns`.
+//! The DNS server's status text, which the node reports in `Load.dns`.
 
 use std::{
     borrow::Cow,
@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_policy::health::DNS_IDLE;
 
-/// The words, shared. Cheap to clone.
+/// The DNS server's status text. Clones share the same value.
 #[derive(Clone, Debug)]
 pub struct DnsState(Arc<Mutex<Cow<'static, str>>>);
 
@@ -18,15 +18,17 @@ impl Default for DnsState {
 }
 
 impl DnsState {
-    /// The words now.
+    /// Returns the current text.
     #[must_use]
     pub fn get(&self) -> Cow<'static, str> {
-        self.0.lock().expect("nothing panics while it holds the words").clone()
+        self.0.lock().expect("no thread panics while holding this lock").clone()
     }
 
-    /// Says something else; whether it is new.
+    /// Replaces the text, and returns whether it changed.
     pub(super) fn set(&self, words: Cow<'static, str>) -> bool {
-        let before = std::mem::replace(&mut *self.0.lock().expect("nothing panics while it holds the words"), words);
+        let before = std::mem::replace(&mut *self.0.lock().expect("no thread panics while holding this lock"), words);
         before != self.get()
     }
 }
+
+//~ words>text

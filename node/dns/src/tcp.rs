@@ -1,4 +1,5 @@
-//! TCP: a task for each connection. All questions that one read brings are answered by one write (RFC 7766 §6.2.1).
+//! DNS over TCP, with one task per connection. The responses to all queries of one read are sent in one write (RFC 7766
+//! §6.2.1).
 
 use std::{io, pin::pin, sync::Arc, time::Duration};
 
@@ -11,19 +12,19 @@ use tokio::{
 
 use crate::{handler::Zone, responder::Responder, server::Server};
 
-/// The largest question taken, with its length before it.
+/// Maximum size of a query, including its length prefix.
 const MAX_REQUEST: usize = 2 + 4_096;
-/// How long a client may take over a question and its answer.
+/// How long a client may take to send a query and read the response.
 const IDLE: Duration = Duration::from_secs(5);
-/// How long a connection keeps its place, however much it asks.
+/// Maximum lifetime of a connection, even a busy one.
 const LIFE: Duration = Duration::from_secs(120);
 
-/// Takes connections until the server stops.
+/// Accepts connections until the server stops.
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener) -> io::Result<()> {
     let mut accepting = Accepting::new("resolvers");
     while let Some(accepted) = server.stop.run_until_cancelled(listener.accept()).await {
         match accepted.map(|(stream, from)| (stream, server.connections.take(from.ip().to_canonical()))) {
-            // No listener that is made anew would get a descriptor either.
+            // Keep the listener: if file descriptors have run out, a new one would fail too.
             Err(error) => accepting.failed(&error).await,
             Ok((_, Err(_))) => drop(server.metrics.dropped_total.inc()),
             Ok((stream, Ok(place))) => {
@@ -38,7 +39,8 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, listener: TcpListener
     Ok(())
 }
 
-/// Ends, without a word, when the client does, is too slow, or sends what is no question.
+/// Serves a connection. Returns without logging when the client disconnects, times out or sends something other than a
+/// query.
 async fn converse<Z: Zone>(mut stream: TcpStream, mut responder: Responder<Z>) -> Option<()> {
     stream.set_nodelay(true).ok()?;
     let (mut requests, mut responses) = (Vec::with_capacity(MAX_REQUEST), Vec::new());
@@ -53,7 +55,7 @@ async fn converse<Z: Zone>(mut stream: TcpStream, mut responder: Responder<Z>) -
     }
 }
 
-/// Reads until a question is whole, and answers all that are.
+/// Reads until at least one query is complete, then responds to all complete queries.
 async fn exchange<Z: Zone>(
     stream: &mut TcpStream,
     responder: &mut Responder<Z>,
@@ -74,15 +76,17 @@ async fn exchange<Z: Zone>(
         let length = u16::try_from(responses.len() - at - 2).ok()?;
         responses[at..at + 2].copy_from_slice(&length.to_be_bytes());
         rest = after;
-        // One read brings over a hundred, and this runtime also carries the sound.
+        // One read can hold over a hundred queries. Yield, because this runtime also serves audio.
         tokio::task::coop::consume_budget().await;
     }
     requests.drain(..requests.len() - rest.len());
     stream.write_all(responses).await.ok()
 }
 
-/// The first message, if it is whole, and what follows it.
+/// Splits off the first message, if it is complete.
 fn split_message(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u16::from_be_bytes(*length).into())
 }
+
+//~ IDLE>IDLE_TIMEOUT LIFE>LIFETIME_MAX MAX_REQUEST>REQUEST_BYTES_MAX converse>serve_connection place>permit limit>deadline

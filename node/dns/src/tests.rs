@@ -1,4 +1,4 @@
-//! The server over real sockets, with a zone made for the test; `zone.rs` tests the real one.
+//! Tests the server over real sockets with a test zone. `zone_tests.rs` tests the cluster's zone.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, UdpSocket as StdUdp},
@@ -39,7 +39,7 @@ impl Zone for TestZone {
 
     fn reply(&self, asked: &Name, kind: RecordType, _: DNSClass) -> Reply {
         let lower = asked.to_lowercase().to_string();
-        assert!(!lower.starts_with("panic."), "asked for it");
+        assert!(!lower.starts_with("panic."), "deliberate panic");
         if !lower.ends_with("radio.test.") {
             return Reply::error(ResponseCode::Refused);
         }
@@ -79,7 +79,7 @@ impl Running {
     async fn stop(self) {
         self.stop.cancel();
         self.tasks.close();
-        timeout(PATIENCE, self.tasks.wait()).await.expect("all loops end when told to");
+        timeout(PATIENCE, self.tasks.wait()).await.expect("all loops stop when cancelled");
     }
 
     async fn udp(&self, request: &[u8]) -> Option<Vec<u8>> {
@@ -156,7 +156,7 @@ async fn edns_is_answered_in_kind() {
     let mut request = question("radio.test.", RecordType::A);
     request.set_edns(edns);
     let answer = server.ask(&request).await;
-    // 16 is BADVERS and BADSIG: hickory reads it as the other.
+    // Code 16 means both BADVERS and BADSIG, and hickory decodes it as BADSIG.
     assert_eq!(u16::from(answer.metadata.response_code), 16);
     assert!(answer.answers.is_empty());
     server.stop().await;
@@ -203,7 +203,7 @@ async fn questions_over_tcp_may_come_together_and_in_pieces() {
         [&(bytes.len() as u16).to_be_bytes()[..], &bytes].concat()
     };
     let mut stream = TcpStream::connect(server.address).await.unwrap();
-    // More than one read takes, which then ends within a question.
+    // Send more than fits in one read, so that a read ends in the middle of a query.
     stream.write_all(&(0..300).flat_map(framed).collect::<Vec<_>>()).await.unwrap();
     for id in 0..300 {
         let mut bytes = vec![0; stream.read_u16().await.unwrap().into()];
@@ -219,7 +219,7 @@ async fn a_response_is_never_answered() {
     let mut response = question("radio.test.", RecordType::A);
     response.metadata.message_type = MessageType::Response;
     assert_eq!(server.udp(&response.to_vec().unwrap()).await, None);
-    // Nor one that cannot be read.
+    // A malformed response is ignored too.
     assert_eq!(server.udp(&[0, 1, 0x80, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0xff]).await, None);
     server.stop().await;
 }
@@ -266,7 +266,7 @@ proptest! {
             for packet in &packets {
                 socket.send_to(packet, server.address).await.unwrap();
             }
-            // Nearly right ones get further.
+            // Almost valid queries reach deeper into the parser.
             let mut nearly = question("radio.test.", RecordType::A).to_vec().unwrap();
             for (at, byte) in flips {
                 if let Some(there) = nearly.get_mut(at) {
@@ -285,3 +285,5 @@ proptest! {
         });
     }
 }
+
+//~ PATIENCE>TIMEOUT Running>TestServer asked>qname edns_is_answered_in_kind>edns_is_echoed questions_over_tcp_may_come_together_and_in_pieces>tcp_queries_may_be_pipelined_and_fragmented a_flood_from_one_network_gets_truncated_answers_then_silence>flood_from_one_network_is_truncated_or_dropped a_taken_port_is_said_so>port_in_use_error_names_the_process

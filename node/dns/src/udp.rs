@@ -1,5 +1,5 @@
-//! UDP: a thread for each socket, which sleeps in `recv`. That is two system calls a query, and a flood takes no turn from the
-//! runtime's tasks.
+//! DNS over UDP, with one thread per socket that blocks in `recv`. A query costs two system calls, and a flood cannot
+//! starve the async runtime.
 
 use std::{
     io::{self, ErrorKind},
@@ -15,9 +15,10 @@ use tokio::sync::oneshot;
 
 use crate::{datagram::Datagrams, handler::Zone, responder::Responder, server::Server};
 
-/// The largest question taken; real ones have less than 300 bytes.
+/// Maximum size of a query. Real queries are under 300 bytes.
 const MAX_REQUEST: usize = 1_500;
-/// How often a thread without questions looks whether it is to end. Shutting the socket down would end it for systemd too.
+/// How often an idle thread checks whether it should stop. Shutting down the socket instead would also shut down
+/// systemd's copy.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Answers on a socket until the server stops. The socket is closed when this returns.
@@ -26,7 +27,7 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
     let ((done, mut ended), seen) = (oneshot::channel(), is_stopped.clone());
     std::thread::Builder::new().name("dns-udp".into()).spawn(move || {
         let result = answer_all(&server, socket, || seen.load(Ordering::Relaxed) || done.is_closed());
-        // It fails where nobody waits any more.
+        // Sending fails only if the waiting task was dropped.
         drop(done.send(result));
     })?;
     let result = match stop.run_until_cancelled(&mut ended).await {
@@ -36,7 +37,7 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
             ended.await
         }
     };
-    result.map_err(|_| io::Error::other("its thread panicked"))?
+    result.map_err(|_| io::Error::other("the UDP thread panicked"))?
 }
 
 fn answer_all<Z: Zone>(server: &Arc<Server<Z>>, socket: UdpSocket, is_over: impl Fn() -> bool) -> io::Result<()> {
@@ -50,7 +51,7 @@ fn answer_all<Z: Zone>(server: &Arc<Server<Z>>, socket: UdpSocket, is_over: impl
             received => received?,
         };
         response.clear();
-        // A full send buffer drops the answer: the client asks again.
+        // If the send buffer is full, the response is dropped and the client retries.
         if responder.over_udp(&request[..length], client.ip(), &mut response)
             && socket.answer(&response, client).is_err()
         {
@@ -59,3 +60,5 @@ fn answer_all<Z: Zone>(server: &Arc<Server<Z>>, socket: UdpSocket, is_over: impl
     }
     Ok(())
 }
+
+//~ LOOK_EVERY>STOP_POLL_INTERVAL MAX_REQUEST>REQUEST_BYTES_MAX is_over>should_stop answer_all>serve_blocking

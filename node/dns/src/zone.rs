@@ -1,4 +1,4 @@
-//! The cluster's zone for the wire: questions into policy's words, and its answers into records.
+//! Implements [`Zone`] for the cluster view, converting between hickory's types and those of the pure DNS rules.
 
 use autoradio_policy::{
     ClusterView,
@@ -30,7 +30,7 @@ impl Zone for ClusterView {
     }
 }
 
-/// Decides which addresses a response has, and their order. Without randomness, all responses are the same.
+/// A random seed for the choice and order of addresses. If the system has no randomness, all responses are the same.
 pub(super) fn seed() -> u64 {
     getrandom::u64().unwrap_or_default()
 }
@@ -39,7 +39,7 @@ fn reply_of(asked: &Name, lower: &Name, answer: Answer) -> Reply {
     let records = |section: Vec<dns::Record>| section.iter().map(|r| record(asked, lower, r)).collect::<Option<_>>();
     let all = (records(answer.answers), records(answer.authority), records(answer.additional));
     let (Some(answers), Some(authorities), Some(additionals)) = all else {
-        tracing::warn!(name = %asked, "a name in the zone cannot be written on the wire; check radioctl cluster show");
+        tracing::warn!(name = %asked, "cannot encode a name in the DNS zone; check radioctl cluster show");
         return Reply::error(ResponseCode::ServFail);
     };
     let code = match answer.rcode {
@@ -52,7 +52,7 @@ fn reply_of(asked: &Name, lower: &Name, answer: Answer) -> Reply {
 
 fn record(asked: &Name, lower: &Name, record: &dns::Record) -> Option<Record> {
     let owner = name(&record.name)?;
-    // 0x20: the owner is in the case of the question.
+    // The owner name keeps the letter case of the query, for resolvers that use 0x20 randomization.
     let owner = if owner == *lower { asked.clone() } else { owner };
     let data = match &record.data {
         RecordData::A(ip) => RData::A(A(*ip)),
@@ -91,3 +91,5 @@ fn name(text: &str) -> Option<Name> {
 #[cfg(test)]
 #[path = "zone_tests.rs"]
 mod tests;
+
+//~ asked>qname

@@ -1,4 +1,4 @@
-//! The real zone: through the handler's trait, and served to `dig`.
+//! Tests the cluster's zone, both through the `Zone` trait and with `dig`.
 
 use std::{
     collections::BTreeSet,
@@ -27,7 +27,7 @@ use crate::{
     sockets,
 };
 
-/// Three fit nodes at 192.0.2.N and 2001:db8::N.
+/// Three healthy nodes at 192.0.2.N and 2001:db8::N.
 fn view() -> ClusterView {
     let mut view = ClusterView { me: 1, leader: Some(1), quorum: true, ..ClusterView::default() };
     view.catalog.revision = 41;
@@ -102,7 +102,7 @@ fn strange_names_are_only_names() {
     assert_eq!(chaos.code, ResponseCode::Refused);
 }
 
-/// As an old resolver asks, or with all that a new one adds.
+/// Encodes a query. `is_modern` adds EDNS, a cookie and the flags that current resolvers set.
 fn request(name: &str, kind: RecordType, is_new: bool) -> Vec<u8> {
     let (mut request, mut edns) = (Message::query(), Edns::new());
     request.add_query(op::Query::query(Name::from_ascii(name).unwrap(), kind));
@@ -205,3 +205,5 @@ async fn dig_likes_the_answers() {
     server.tasks.close();
     server.tasks.wait().await;
 }
+
+//~ is_new>is_modern what_is_not_there_is_said_with_the_soa>negative_responses_carry_the_soa strange_names_are_only_names>unusual_names_get_nxdomain_or_refused prepared_answers_are_those_that_would_be_made_one_by_one>cached_responses_equal_uncached_responses every_fit_node_comes_first_and_a_new_view_counts_at_once>healthy_nodes_rotate_and_a_new_view_applies_at_once dig_likes_the_answers>dig_accepts_the_responses said>output addresses_of_the_apex_in_the_case_of_the_question>apex_addresses_keep_the_letter_case_of_the_query

@@ -1,4 +1,4 @@
-//! Takes the newest certificate into use. What cannot be used changes nothing, and is told.
+//! Loads the newest certificate. If it is unusable, the old one stays in use and the problem is reported.
 
 use std::time::Duration;
 
@@ -13,17 +13,18 @@ use crate::{
     store::{self, CERTIFICATE_KEY, Issued, Secrets},
 };
 
-/// How often the store is looked at, which is in memory.
+/// How often to check the store, which is in memory.
 const STORE_EVERY: Duration = Duration::from_millis(500);
-/// How often files are read, and what failed is tried again. Time stamps say nothing: tools keep them, or exchange links.
+/// How often to read the certificate files, and to retry after an error. Modification times are unreliable, because
+/// tools preserve them or swap symlinks.
 const FILES_EVERY: Duration = Duration::from_secs(2);
 
-/// Never returns.
+/// Keeps `ctx.certificate` up to date. Never returns.
 pub(crate) async fn follow(ctx: &Context) {
     let mut seen = None;
     loop {
         let failed = look(ctx, &mut seen).await.err();
-        let problem = failed.map(|error| format!("its newest certificate for HTTPS is not in use: {error}"));
+        let problem = failed.map(|error| format!("cannot load the newest certificate for HTTPS: {error}"));
         if ctx.problems.loading.send_replace(problem.clone()) != problem
             && let Some(problem) = &problem
         {
@@ -48,3 +49,5 @@ async fn look(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
     }
     Ok(())
 }
+
+//~ STORE_EVERY>STORE_POLL_INTERVAL FILES_EVERY>FILE_POLL_INTERVAL look>reload follow>keep_loaded

@@ -1,4 +1,4 @@
-//! What certificates need of the node, and what it is told of them.
+//! The inputs of the certificate tasks, and the status that they report.
 
 use autoradio_cluster::{
     raft::RaftHandle,
@@ -12,22 +12,22 @@ use autoradio_policy::{
 use autoradio_watched::Watched;
 use tokio::sync::watch;
 
-/// What certificates need of the node. Cheap to clone.
+/// The node state that the certificate tasks use. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {
-    /// The replicated state, and the way to change it.
+    /// Reads and writes the replicated state.
     pub raft: RaftHandle,
     /// The cluster as this node sees it now.
     pub view: ViewHandle,
-    /// This node's own, which it shows in place of the cluster's.
+    /// This node's own certificate files, which take precedence over the cluster's certificate.
     pub files: Option<TlsFiles>,
-    /// The one in use.
+    /// The certificate being served.
     pub certificate: PublicCertificate,
-    /// What went wrong last.
+    /// The latest errors, for the node's status.
     pub problems: Problems,
 }
 
-/// What went wrong last, in words. Clones are one.
+/// The latest errors from loading and from ordering a certificate. Clones share the same values.
 #[derive(Clone, Default)]
 pub struct Problems {
     pub(crate) loading: watch::Sender<Option<String>>,
@@ -35,12 +35,12 @@ pub struct Problems {
 }
 
 impl Context {
-    /// By most voters' clocks.
+    /// Unix time according to the majority of the voters' clocks.
     pub(crate) fn now_s(&self) -> i64 {
         i64::try_from(self.raft.peers().keyring().time().now_ms() / 1_000).unwrap_or(i64::MAX)
     }
 
-    /// What this node tells the others, where it serves HTTPS on `port`.
+    /// The HTTPS status for this node's load report. `port` is the HTTPS port, if the node has one.
     #[must_use]
     pub fn load(&self, port: Option<u16>) -> HttpsLoad {
         let (view, now_s, certified) = (self.view.now(), self.now_s(), self.certificate.get());

@@ -1,33 +1,33 @@
-//! Why there is no new certificate.
+//! The crate's error type.
 
 use std::time::Duration;
 
 use autoradio_cluster::{membership::NobodyDid, raft::RaftError, tls::TlsError, trust::TrustError};
 
-/// Why there is no new certificate.
+/// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("acme-email is set, and no domain: radioctl cluster set domain NAME")]
+    #[error("acme-email is set, but the cluster has no domain: run radioctl cluster set domain NAME")]
     NoDomain,
-    #[error("a cluster without TLS between its nodes cannot keep a key secret: radioctl cluster secure")]
+    #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
     Plain,
-    #[error("the cluster's key is not to be had: {0}")]
+    #[error("cannot get the cluster's encryption key: {0}")]
     NoKey(#[from] NobodyDid),
     #[error(
-        "what is in the store was not sealed with this cluster's key; the leader orders anew where acme-email is set"
+        "the stored certificate was encrypted by another cluster; the leader orders a new one if acme-email is set"
     )]
     Unreadable,
-    #[error("the CA: {0}")]
+    #[error("ACME request failed: {0}")]
     Acme(Box<instant_acme::Error>),
     #[error(
         "the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53 open? See radioctl doctor"
     )]
     Invalid(String),
-    #[error("the name server {0} answers without the challenge; is it cut off from the cluster?")]
+    #[error("the name server {0} does not serve the ACME challenge; check that it can reach the cluster")]
     Behind(String),
-    #[error("the order did not end within {0:?}")]
+    #[error("the certificate order timed out after {0:?}")]
     Slow(Duration),
-    #[error("the one that came is due already; are the voters' clocks right?")]
+    #[error("the new certificate is already due for renewal; check the voters' clocks")]
     DueAlready,
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -46,3 +46,5 @@ impl From<instant_acme::Error> for Error {
         Self::Acme(Box::new(error))
     }
 }
+
+//~ Plain>NoPeerTls Behind>NotPropagated Slow>TimedOut DueAlready>AlreadyDue Invalid>ValidationFailed

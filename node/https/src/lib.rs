@@ -1,5 +1,7 @@
-//! Certificates for HTTPS (`docs/https.md`): the leader gets one by `acme`, the `store` brings it to all nodes, and each `follow`s
-//! that one, or its own files.
+//! Obtains and loads certificates for HTTPS (`docs/https.md`).
+//!
+//! The leader orders a certificate by ACME and writes it, encrypted, to the replicated store. Each node serves that
+//! certificate, unless it has its own certificate files. Read [`start`] and [`Context`] first.
 
 mod acme;
 mod certificate_reload;
@@ -12,14 +14,16 @@ pub use context::{Context, Problems};
 
 /// Keeps `ctx.certificate` up to date until the node stops.
 pub fn start(ctx: &Context, lasting: &Lasting) {
-    lasting.keep("the follower of the certificate for HTTPS", ctx.clone(), |ctx, stop| {
+    lasting.keep("HTTPS certificate reload", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(certificate_reload::follow(ctx)).await;
         })
     });
-    lasting.keep("the renewal of the certificate for HTTPS", ctx.clone(), |ctx, stop| {
+    lasting.keep("HTTPS certificate renewal", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(acme::keep_renewed(ctx)).await;
         })
     });
 }
+
+//~ lasting>supervisor

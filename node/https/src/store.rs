@@ -1,4 +1,4 @@
-//! The account and the certificate in the store: JSON, sealed with the cluster's key, in base64.
+//! Stores the ACME account and the certificate as JSON, encrypted with the cluster's sealing key and encoded in base64.
 
 use std::path::Path;
 
@@ -18,7 +18,7 @@ use crate::error::Error;
 pub(crate) const ACCOUNT_KEY: &str = "autoradio/jobs/acme/account";
 pub(crate) const CERTIFICATE_KEY: &str = "autoradio/jobs/acme/certificate";
 
-/// What is kept under [`CERTIFICATE_KEY`].
+/// The value stored under [`CERTIFICATE_KEY`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Issued {
     pub(crate) domain: String,
@@ -34,7 +34,7 @@ impl Issued {
     }
 }
 
-/// The store, for secrets.
+/// Reads and writes encrypted values in the store.
 pub(crate) struct Secrets<'a> {
     raft: &'a RaftHandle,
     key: SealingKey,
@@ -48,7 +48,7 @@ impl<'a> Secrets<'a> {
         Ok(Self { raft, key: membership::sealing_key(raft).await? })
     }
 
-    /// `None` also for what another cluster sealed, as after a restore.
+    /// Returns `None` if the value is missing or was encrypted by another cluster, as happens after a restore.
     pub(crate) fn get<T: DeserializeOwned>(&self, name: &'static str) -> Option<T> {
         serde_json::from_slice(&self.key.open(name, &STANDARD.decode(get(self.raft, name)?).ok()?)?).ok()
     }
@@ -74,3 +74,5 @@ pub(crate) async fn delete(raft: &RaftHandle, key: &'static str) -> Result<(), E
     }
     Ok(())
 }
+
+//~ Issued>StoredCertificate

@@ -1,4 +1,4 @@
-//! Finds a node that takes the stream.
+//! Finds a node that accepts the stream.
 
 use std::{
     io,
@@ -24,17 +24,17 @@ use crate::{
     timeouts::RoundTrip,
 };
 
-/// Of a refusal's text.
+/// How much of an error response's body is read.
 const REASON_BYTES_MAX: u64 = 512;
 
-/// Why a node does not take the stream; the more telling, the later.
+/// Why a node did not accept the stream, from least to most informative.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// No node answers there.
+    /// No node responds at the address.
     Nobody(String),
-    /// Nor will it, however often it is asked.
+    /// The node rejects the stream, and retrying will not help.
     Final(SendError),
-    /// Not now.
+    /// The node cannot accept the stream right now.
     Busy(String),
     /// Another source has the mount.
     InUse,
@@ -51,7 +51,7 @@ impl Failure {
     }
 }
 
-/// Calls nodes under one name. Cheap to clone.
+/// Connects to nodes under one sender id. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Dialer {
     pub(crate) options: Arc<Options>,
@@ -61,7 +61,7 @@ pub(crate) struct Dialer {
     is_outdated: Arc<AtomicBool>,
     /// Sent with each request.
     pub(crate) sender_options: SenderOptions,
-    /// Of the last connection.
+    /// The round-trip time of the last connection.
     pub(crate) round_trip: RoundTrip,
 }
 
@@ -78,7 +78,7 @@ impl Dialer {
         }
     }
 
-    /// How many nodes have been asked to take the stream.
+    /// The number of source requests sent so far.
     pub(crate) fn requests(&self) -> u64 {
         self.turn.load(Ordering::Relaxed)
     }
@@ -87,10 +87,10 @@ impl Dialer {
         self.is_outdated.store(is_outdated, Ordering::Relaxed);
     }
 
-    /// Asks each node that responds, one after the other, because a request claims the mount.
+    /// Sends a source request to each node that responds. Requests are sequential, because each one claims the mount.
     ///
-    /// `is_link_silent`: the first address has an open connection that has stopped reporting. If that node responds, the
-    /// connection is given time to recover, in which the caller drops this future.
+    /// `is_link_silent` means that the first address has an open connection that has stopped reporting. If that node
+    /// responds, the connection gets time to recover. The caller drops this future if it does.
     pub(crate) async fn dial(
         self,
         nodes: Vec<Address>,
@@ -118,8 +118,8 @@ impl Dialer {
         Err(worst.unwrap_or_else(|| Failure::Nobody(probes.problem.unwrap_or_else(|| "no node has an address".into()))))
     }
 
-    /// Whether the mount is there and takes the login, without claiming it: a title that names no song changes nothing. Where no node
-    /// says otherwise, it does.
+    /// Checks the mount and the credentials without claiming the mount, by sending a metadata update with no song.
+    /// Succeeds unless a node rejects it.
     pub(crate) async fn check_login(&self, nodes: Vec<Address>) -> Result<(), SendError> {
         let Options { mount, user, password, .. } = &*self.options;
         for node in nodes {
@@ -170,8 +170,9 @@ impl Dialer {
 
 fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
     match status {
-        // An address that a node once had may be anybody's now, and a router without its line answers for all.
-        _ if !is_node => Failure::Nobody(format!("{host}: it answers {status}, and is no node")),
+        // Not final: the address may have been reassigned, or a router that lost its uplink may respond for every
+        // address.
+        _ if !is_node => Failure::Nobody(format!("{host}: not an autoradio node (HTTP status {status})")),
         200 => Failure::Final(SendError::TooOld(host)),
         401 => Failure::Final(SendError::NotAllowed(host)),
         403 => Failure::InUse,
@@ -182,3 +183,5 @@ fn refusal(host: String, is_node: bool, status: u16, reason: &str) -> Failure {
 
 #[cfg(test)]
 mod tests;
+
+//~ Failure>DialError Nobody>Unreachable Final>Fatal ask>request_stream asked>source_request answer>response

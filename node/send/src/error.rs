@@ -1,47 +1,51 @@
-//! Why sending ends before its input does.
+//! The crate's error type.
 
 use std::io;
 
 use autoradio_media::Unplayable;
 
-/// Why sending ends before its input does.
+/// An error that stops sending before the end of the input.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    /// What was given makes no sense.
+    /// The options are invalid.
     #[error("{0}")]
     Usage(String),
-    /// The file or the pipe.
+    /// Reading the file or pipe failed.
     #[error("the input cannot be read: {0}")]
     Input(#[from] io::Error),
-    /// What is in it.
+    /// The input is not in a supported audio format.
     #[error("the input cannot be sent: {0}")]
     Unplayable(#[from] Unplayable),
-    /// The login.
-    #[error("{0} does not take this user and password; radioctl reset-password makes a new one, --user names a dj")]
+    /// The node rejected the credentials.
+    #[error(
+        "{0} rejected the user name or password; reset the password with radioctl reset-password, or name a DJ with --user"
+    )]
     NotAllowed(String),
-    /// The mount.
-    #[error("{0} knows no such mount; radioctl create-mount makes it")]
+    /// The mount does not exist.
+    #[error("{0} has no such mount; create it with radioctl create-mount")]
     NoMount(String),
-    /// Somebody else.
-    #[error("another source is sending to the mount; radioctl source kick cuts it off")]
+    /// Another source holds the mount.
+    #[error("another source is sending to the mount; disconnect it with radioctl source kick")]
     InUse,
-    /// The node's version.
-    #[error("{0} takes no numbered frames; upgrade autoradio-node there, or let the encoder send to it directly")]
+    /// The node's version predates lossless sending.
+    #[error("{0} is too old for radioctl send; upgrade autoradio-node there, or connect the encoder to it directly")]
     TooOld(String),
-    /// The node's last word.
-    #[error("{node} has ended it: {why}")]
+    /// The node ended the stream and gave a reason.
+    #[error("{node} ended the stream: {why}")]
     Ended {
-        /// Its name.
+        /// The node's name.
         node: String,
-        /// What it said.
+        /// The reason that the node gave.
         why: String,
     },
-    /// The input's end.
-    #[error("no node took the last {:.1} s: {why}", *.behind_ms as f64 / 1e3)]
+    /// The end of the input could not be delivered in time.
+    #[error("could not send the last {:.1} s of audio: {why}", *.behind_ms as f64 / 1e3)]
     Unsent {
-        /// How long it plays.
+        /// The duration of the unsent audio.
         behind_ms: u64,
-        /// What was in the way last.
+        /// The last connection error.
         why: String,
     },
 }
+
+//~ NotAllowed>Unauthorized

@@ -34,12 +34,12 @@ pub(crate) async fn request(connection: &mut Box<dyn Connection>, head: &str) ->
     let mut read = BytesMut::new();
     loop {
         if connection.read_buf(&mut read).await? == 0 {
-            return Err(io::Error::other("it has closed the connection"));
+            return Err(io::Error::other("the server closed the connection"));
         }
         match parse_answer(&read) {
             AnswerHead::Incomplete => {}
             AnswerHead::Whole { answer, body_offset } => return Ok((answer, read.split_off(body_offset))),
-            AnswerHead::Bad => return Err(io::Error::other("it speaks no HTTP; is it https://?")),
+            AnswerHead::Bad => return Err(io::Error::other("the response is not HTTP; try https://")),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! An Icecast for the studio's encoder: it takes one source for the mount, and its titles, with the password that the cluster wants.
+//! A minimal Icecast server for the studio's encoder. It accepts one source and its title updates, authenticated by the
+//! same password as the cluster.
 
 use std::{io, time::Duration};
 
@@ -31,23 +32,23 @@ use crate::{
     paced_input::{Event, Feed, Station, tell},
 };
 
-/// One encoder and its titles; more wait in the kernel.
+/// Enough for one encoder and its title updates. Further connections wait in the listen backlog.
 const CONNECTIONS_MAX: usize = 32;
-/// How long a head may take, and an answer: the encoder is on this machine, or beside it.
+/// For reading a request head, and for writing a response. The encoder is on this machine or nearby.
 const LIMIT: Duration = Duration::from_secs(5);
-/// An encoder that sends nothing for so long gives way to one that has come.
+/// An encoder that sends nothing for this long is replaced by a waiting one.
 const STALLED: Duration = Duration::from_millis(SOURCE_STALLED_MS);
-/// How long one that has come waits for that: encoders take a refusal as final.
+/// How long a new encoder waits for the current one to stall. Encoders do not retry after a rejection.
 const PLACE_LIMIT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
-/// After a connection could not be taken, for want of open files.
+/// Delay after `accept` fails, usually because file descriptors have run out.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(200);
 
 struct Inlet<'a> {
     options: &'a Options,
     events: &'a mpsc::Sender<Event>,
-    /// The encoder's place.
+    /// Held by the encoder that is sending.
     place: Semaphore,
-    /// Taken by who waits for it.
+    /// Held by the one encoder that may wait for the slot.
     next: Semaphore,
 }
 
@@ -81,7 +82,7 @@ impl Inlet<'_> {
         let written = async {
             stream.write_all(&answer).await?;
             stream.shutdown().await?;
-            // Closing with unread bytes resets the connection, and the answer may never be seen.
+            // Closing with unread bytes resets the connection, and the client might miss the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
         };
         let _is_gone = timeout(LIMIT, written).await;
@@ -104,18 +105,21 @@ impl Inlet<'_> {
                 Ok(metadata(METADATA_TAKEN, &date::now()))
             }
             Route::Bad { status, reason } => Err(Refuse::Other(status, reason)),
-            _ => Err(Refuse::Other(404, format!("This is radioctl send: it takes a source for {own}, and its titles"))),
+            _ => {
+                Err(Refuse::Other(404, format!("This is radioctl send: it only accepts a source and titles for {own}")))
+            }
         }
     }
 
-    /// Whoever has the password could send to the cluster as well, so that the user does not matter.
+    /// Checks the password. The user name is ignored, because anyone with the password could send to the cluster
+    /// directly.
     async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), Refuse> {
-        // libshout tries without one first.
+        // libshout first tries without a password.
         let said = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(Refuse::Unauthorized)?;
         if said.as_bytes().ct_eq(self.options.password.as_bytes()).into() {
             return Ok(());
         }
-        tell(self.events, Event::Problem("an encoder came with a wrong password".into())).await;
+        tell(self.events, Event::Problem("an encoder connected with a wrong password".into())).await;
         Err(Refuse::Unauthorized)
     }
 
@@ -131,12 +135,12 @@ impl Inlet<'_> {
             SendError::Input(error) => (400, error.to_string()),
             other => (415, other.to_string()),
         };
-        tell(self.events, Event::Problem(format!("the last encoder: {why}"))).await;
+        tell(self.events, Event::Problem(format!("the last encoder failed: {why}"))).await;
         Err(Refuse::Other(status, why))
     }
 
     async fn pump(&self, stream: &mut TcpStream, head: &RequestHead, mut read: Bytes) -> Result<(), SendError> {
-        // It fits into any socket's buffer.
+        // This write cannot block: the response fits into any socket buffer.
         stream.write_all(if head.expects_continue() { SOURCE_CONTINUE } else { SOURCE_OK }).await?;
         let station = Station { content_type: head.content_type().unwrap_or_default(), ice: head.ice() };
         let mut feed = Feed::new(station, self.events.clone());
@@ -164,7 +168,7 @@ impl Inlet<'_> {
         }
     }
 
-    /// The encoder's next bytes; none where it has ended, however, or has stalled while another waits.
+    /// Reads the encoder's next bytes. Returns none if it has disconnected, or has stalled while another encoder waits.
     async fn read(&self, stream: &mut TcpStream) -> Bytes {
         let mut read = BytesMut::with_capacity(READ_BYTES);
         let stalled = async {
@@ -181,7 +185,7 @@ impl Inlet<'_> {
     }
 }
 
-/// A head and what came after it; `None` where the client has gone.
+/// Returns the request head and the bytes after it, or `None` if the client has disconnected.
 async fn read_head(stream: &mut TcpStream) -> Result<Option<(RequestHead, Bytes)>, Refuse> {
     let mut read = BytesMut::with_capacity(READ_BYTES);
     while stream.read_buf(&mut read).await.is_ok_and(|bytes| bytes > 0) {
@@ -193,3 +197,5 @@ async fn read_head(stream: &mut TcpStream) -> Result<Option<(RequestHead, Bytes)
     }
     Ok(None)
 }
+
+//~ LIMIT>IO_TIMEOUT STALLED>STALL_TIMEOUT PLACE_LIMIT>SLOT_TIMEOUT ACCEPT_AGAIN>RETRY_INTERVAL place>slot _place>_slot next#0>waiter waits>waiting said#0>given said#2>last_title answer#5>respond answer#0>response answer#2>response

@@ -1,4 +1,4 @@
-//! Where the sound comes from.
+//! The audio inputs: a file, a pipe or local encoders.
 
 use std::sync::Arc;
 
@@ -10,26 +10,26 @@ use crate::{
     paced_input::{Event, Feed, Station},
 };
 
-/// Read at once at most: a second of the slowest streams is waited for after it.
+/// Maximum size of one read. Pacing sleeps after each read, and this is one second of the slowest streams.
 pub(crate) const READ_BYTES: usize = 4 * 1024;
 
-/// Where the sound comes from.
+/// The audio input.
 #[derive(Debug)]
 pub enum Input {
     /// A file, or a pipe.
     File(std::fs::File),
-    /// Encoders, one after the other, that send as to an Icecast.
+    /// A socket on which encoders connect as to an Icecast server, one at a time.
     Listen(TcpListener),
 }
 
-/// What can be asked of an input.
+/// How an input behaves while the cluster is not accepting audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// It waits while no node takes it.
+    /// Reading can pause until a node accepts the stream.
     File,
-    /// It goes on whatever happens.
+    /// Live audio, which cannot pause.
     Pipe,
-    /// So does this, and nobody watches it: it waits for its turn where the mount is in use.
+    /// Live and unattended. If the mount is in use, the sender waits instead of failing.
     Encoders,
 }
 
@@ -42,7 +42,7 @@ impl Input {
         }
     }
 
-    /// Reads it to its end.
+    /// Reads the input to its end.
     pub(crate) async fn read(self, options: Arc<Options>, events: mpsc::Sender<Event>) -> Result<(), SendError> {
         let kind = self.kind();
         let mut file = match self {
@@ -59,3 +59,5 @@ impl Input {
         }
     }
 }
+
+//~ Kind>InputKind

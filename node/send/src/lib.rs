@@ -1,5 +1,7 @@
-//! A source that loses nothing: it numbers an encoder's frames, keeps the last half minute, and goes on at another node with just what
-//! the cluster lacks.
+//! The lossless source client behind `radioctl send`.
+//!
+//! The sender numbers an encoder's frames and keeps the last 30 seconds. If its node fails, it resumes at another node
+//! with exactly the frames that the cluster lacks. Read [`send`], [`Options`] and [`Input`] first.
 
 mod dial;
 mod error;
@@ -26,13 +28,14 @@ pub use input::Input;
 pub use options::Options;
 pub use status::{State, Status};
 
-/// Frames on their way from the input: what one read brings.
+/// Capacity of the channel from the input: about the number of frames in one read.
 const EVENTS_MAX: usize = 64;
 
-/// Sends until the input has ended and a node has all of it, or until `stop`, after which what is left has a few seconds.
+/// Sends until the input has ended and a node has received all of it. After `stop`, buffered audio gets a few seconds
+/// to be delivered.
 ///
 /// # Errors
-/// What another try would not change. Nodes that cannot be reached are none of that: the status says so, and they are tried on.
+/// Only errors that a retry would not fix. Unreachable nodes are retried, and reported in `status`.
 pub async fn send(
     options: Options,
     input: Input,
@@ -42,14 +45,14 @@ pub async fn send(
     let (options, (events, fed)) = (Arc::new(options), mpsc::channel(EVENTS_MAX));
     let sending = sending::Sending::new(options.clone(), input.kind()).run(fed, status, stop);
     let (waits_for_encoders, dialer) = (input.kind() == input::Kind::Encoders, dial::Dialer::new(options.clone()));
-    // A wrong password is to be known now, and not when the show begins.
+    // Report a wrong password now, not when the show begins.
     let checking = async {
         if waits_for_encoders {
             dialer.check_login(nodes::look_up(dialer.options.clone()).await.unwrap_or_default()).await?;
         }
         std::future::pending().await
     };
-    // What was read before the input failed is still sent.
+    // Audio that was read before an input error is still sent.
     let reading = async { Ok(stop.run_until_cancelled(input.read(options, events)).await) };
     let (read, ()) = tokio::select! { ended = async { tokio::try_join!(reading, sending) } => ended, refused = checking => refused }?;
     read.unwrap_or(Ok(()))

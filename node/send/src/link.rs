@@ -12,16 +12,16 @@ use tokio::{
 
 use crate::timeouts::RoundTrip;
 
-/// A connection that breaks this soon after a silence has broken because of it.
+/// If a connection breaks this soon after a stall, the stall is taken to be the cause.
 const AFTER_SILENCE: Duration = Duration::from_secs(2);
-/// Encoded ahead of what the system takes.
+/// How many bytes are encoded ahead of the socket.
 const OUT_BYTES: usize = 64 * 1024;
 
-/// With TLS or without.
+/// A TCP or TLS stream.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-/// A connection to a node that has let the sender in.
+/// A connection to a node that has accepted the sender.
 pub(crate) struct Link {
     pub(crate) address: Address,
     pub(crate) round_trip: RoundTrip,
@@ -30,19 +30,19 @@ pub(crate) struct Link {
     read: BytesMut,
     out: BytesMut,
     is_flushed: bool,
-    /// The number of the piece that is sent next.
+    /// The sequence number of the next item to send.
     next: u64,
     heard: Instant,
     has_reported: bool,
-    /// When reports last came again after a silence.
+    /// When reports last resumed after a stall.
     recovered: Option<Instant>,
     alone_since: Option<Instant>,
-    /// When it was said that nothing follows.
+    /// When the end marker was queued.
     pub(crate) ended: Option<Instant>,
 }
 
 impl Link {
-    /// `read` is what came after the answer's head.
+    /// `read` holds the bytes that followed the response head.
     pub(crate) fn new(
         address: Address,
         connection: Box<dyn Connection>,
@@ -68,16 +68,18 @@ impl Link {
         }
     }
 
-    /// Goes on with what the node's log lacks.
+    /// Resumes sending at the first item that the node's log lacks.
     pub(crate) fn resume(&mut self, backlog: &mut Backlog, lacks: Option<u64>) {
         let (again, next) = backlog.resume(lacks);
         again.iter().for_each(|piece| piece.encode(&mut self.out));
         self.next = next;
     }
 
-    /// Takes what is to be sent; false where that is gone, since the line is slower than the stream.
+    /// Fills the output buffer from the backlog. Returns false if the next item has expired, because the uplink is
+    /// slower than the stream.
     pub(crate) fn fill(&mut self, backlog: &Backlog) -> bool {
-        // A node that only slept would let its own listeners hear what another is sent as well.
+        // Send nothing to a stalled node. If it was only paused, it would play audio that another node has received
+        // too.
         while self.next < backlog.end() && self.out.len() < OUT_BYTES && !self.is_silent() {
             let Some(piece) = backlog.get(self.next) else { return false };
             piece.encode(&mut self.out);
@@ -86,7 +88,7 @@ impl Link {
         true
     }
 
-    /// Says that nothing follows.
+    /// Queues the end marker.
     pub(crate) fn end(&mut self) {
         Numbered { next: self.next, piece: Piece::End }.encode(&mut self.out);
         self.ended = Some(Instant::now());
@@ -102,7 +104,7 @@ impl Link {
         self.heard.elapsed() >= self.round_trip.silent_after()
     }
 
-    /// Whether the connection is silent, or was a moment ago.
+    /// Whether the node has stopped reporting, or resumed only a moment ago.
     pub(crate) fn has_stalled(&self) -> bool {
         self.is_silent() || self.recovered.is_some_and(|at| at.elapsed() < AFTER_SILENCE)
     }
@@ -112,11 +114,11 @@ impl Link {
         self.alone_since.is_some_and(|since| since.elapsed() >= self.round_trip.cut_off_after())
     }
 
-    /// Sends until the next report has come. Nothing is lost where this is dropped.
+    /// Sends buffered data until the next report arrives. Cancel-safe.
     pub(crate) async fn report(&mut self) -> io::Result<Report> {
         loop {
             while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
-                // The node's last word follows an empty line, or one that it broke off.
+                // The node's final report follows an empty or incomplete line.
                 let Some(report) = Report::of_line(&self.read.split_to(end + 1)) else { continue };
                 // The wait for the first report is the node's claim, not a stall.
                 if self.is_silent() && self.has_reported {
@@ -127,7 +129,7 @@ impl Link {
                 return Ok(report);
             }
             if self.read.len() > REPORT_BYTES_MAX {
-                return Err(io::Error::other("what it says is no report"));
+                return Err(io::Error::other("the node sent an invalid report"));
             }
             let has_work = !self.out.is_empty() || !self.is_flushed;
             let write = async {
@@ -139,10 +141,12 @@ impl Link {
             tokio::select! {
                 biased;
                 read = self.from.read_buf(&mut self.read) => if read? == 0 {
-                    return Err(io::Error::other("it has closed the connection"));
+                    return Err(io::Error::other("the node closed the connection"));
                 },
                 is_flushed = write, if has_work => self.is_flushed = is_flushed?,
             }
         }
     }
 }
+
+//~ AFTER_SILENCE>STALL_WINDOW heard>last_report from>reader to>writer lacks>first_missing again>resent alone_since>isolated_since

@@ -1,4 +1,4 @@
-//! The nodes that a sender knows of: those that nodes named, and all addresses of the names that it was given.
+//! The node addresses that a sender knows, from nodes' reports and from resolving the configured host names.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -8,22 +8,22 @@ use tokio::net::lookup_host;
 
 use crate::Options;
 
-/// Where a sender can go.
+/// The candidate addresses for a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
-    /// By the last node.
+    /// Addresses from the last node's report.
     pub(crate) told: Vec<Address>,
-    /// By DNS.
+    /// Addresses from DNS.
     pub(crate) found: Vec<Address>,
-    /// Where it was last.
+    /// The address of the previous connection.
     pub(crate) left: Option<SocketAddr>,
-    /// The address to stay at, because the fault may be in the sender's own line.
+    /// The address to try first, because the fault may be in the sender's own uplink.
     pub(crate) kept: Option<Address>,
 }
 
 impl Nodes {
-    /// In the order in which they are tried: the address that is kept comes first, and otherwise the machine that was left comes
-    /// last, under whichever address.
+    /// Returns the addresses in the order to try them. The preferred address comes first, and the other addresses of
+    /// the previous node come last.
     pub(crate) fn in_order(&self) -> Vec<Address> {
         let mut all: Vec<Address> = Vec::new();
         for node in self.told.iter().take(ADDRESSES_MAX).chain(&self.found) {
@@ -41,8 +41,8 @@ impl Nodes {
     }
 }
 
-/// All addresses of the names that were given; where there is none, why. It takes as long as the system's resolver does, and nothing that
-/// can do without waits for it.
+/// Resolves the configured host names, and returns the last error if none resolves. The system's resolver can be slow,
+/// so callers with known addresses do not wait for this.
 pub(crate) async fn look_up(options: Arc<Options>) -> Result<Vec<Address>, String> {
     let looked = join_all(options.servers.iter().map(|(host, port)| lookup_host((host.as_str(), *port)))).await;
     let (mut found, mut why) = (Vec::new(), "no node has an address".to_owned());
@@ -73,3 +73,5 @@ mod tests {
         assert_eq!(nodes.in_order(), [node("one", 1), node("two", 2), node("radio", 3), node("one", 11)]);
     }
 }
+
+//~ told>reported found>resolved left>previous kept>preferred each_address_is_tried_once_and_the_machine_that_was_left_last>addresses_are_deduplicated_and_the_previous_node_is_last

@@ -1,4 +1,4 @@
-//! Where to send, and as who.
+//! The sender's options.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use url::Url;
 
 use crate::SendError;
 
-/// Where to send, and as who.
+/// The destination and credentials of a sender.
 pub struct Options {
     pub(crate) mount: MountName,
-    /// Names or addresses, with their ports.
+    /// Host names or IP addresses, with their ports.
     pub(crate) servers: Vec<(String, u16)>,
     pub(crate) tls: Option<TlsConnector>,
     pub(crate) user: String,
@@ -20,10 +20,11 @@ pub struct Options {
 }
 
 impl Options {
-    /// `servers` are `[https://]HOST[:PORT]`, by commas. Their certificates are of `ca`, or of whom the system trusts where that is empty.
+    /// `servers` is a comma-separated list of `[https://]HOST[:PORT]`. Their certificates are verified against `ca`, or
+    /// against the system's CAs if `ca` is empty.
     ///
     /// # Errors
-    /// What makes no sense.
+    /// The mount or a server is invalid, or there are no trusted CAs for HTTPS.
     pub fn new(
         mount: &str,
         servers: &str,
@@ -34,7 +35,9 @@ impl Options {
         let urls = servers.split(',').map(|server| url(server.trim())).collect::<Result<Vec<_>, _>>()?;
         let secure = urls.iter().filter(|url| url.scheme() == "https").count();
         if secure > 0 && secure < urls.len() {
-            return Err(SendError::Usage("give https:// for all nodes or for none: they get the same password".into()));
+            return Err(SendError::Usage(
+                "use https:// for all nodes or for none, because they all receive the same password".into(),
+            ));
         }
         let server = |url: &Url| {
             let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
@@ -46,9 +49,9 @@ impl Options {
 }
 
 fn url(server: &str) -> Result<Url, SendError> {
-    // Not shown: it may have a password.
+    // The error does not quote the input, which may contain a password.
     let wrong =
-        || SendError::Usage("name a node as HOST, HOST:PORT or https://HOST, without user, password or path".into());
+        || SendError::Usage("specify a node as HOST, HOST:PORT or https://HOST, without user, password or path".into());
     let url = if server.contains("://") { Url::parse(server) } else { Url::parse(&format!("http://{server}")) };
     let is_bare = |url: &Url| url.username().is_empty() && url.password().is_none() && url.path() == "/";
     url.ok().filter(|url| matches!(url.scheme(), "http" | "https") && is_bare(url)).ok_or_else(wrong)
@@ -59,7 +62,7 @@ fn connector(ca: Vec<CertificateDer<'static>>) -> Result<TlsConnector, SendError
     roots.add_parsable_certificates(if ca.is_empty() { rustls_native_certs::load_native_certs().certs } else { ca });
     if roots.is_empty() {
         return Err(SendError::Usage(
-            "nobody is trusted; install the package ca-certificates, or give --cacert".into(),
+            "no trusted CA certificates found: install ca-certificates or pass --cacert".into(),
         ));
     }
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -82,3 +85,5 @@ mod tests {
         }
     }
 }
+
+//~ nodes_are_named_without_secrets_and_all_in_one_way>servers_with_credentials_paths_or_mixed_schemes_are_rejected

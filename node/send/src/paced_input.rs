@@ -1,4 +1,4 @@
-//! From an encoder's bytes to pieces, as fast as they play.
+//! Splits an encoder's bytes into frames, and paces them at playback speed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,10 +10,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// About what it takes to end, and to begin with the next file.
+/// How far a file is sent ahead of real time: about the time needed to finish and start the next file.
 const FILE_AHEAD: Duration = Duration::from_millis(500);
 
-/// What an encoder says of its stream.
+/// The metadata that an encoder sends with its stream.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Station {
     pub(crate) content_type: String,
@@ -21,20 +21,20 @@ pub(crate) struct Station {
     pub(crate) ice: BTreeMap<String, String>,
 }
 
-/// What the input tells the sender.
+/// An event from the input to the sender.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// A stream begins.
     Begin(Station),
-    /// The next piece; a title may also come before its stream.
+    /// The next frame or title. A title may also arrive before its stream begins.
     Piece(Piece),
     /// The stream has ended.
     End,
-    /// What was wrong with an encoder.
+    /// An encoder was rejected or failed, for this reason.
     Problem(String),
 }
 
-/// Cuts one stream.
+/// Parses and paces one stream.
 pub(crate) struct Feed {
     station: Station,
     detector: Detector,
@@ -50,12 +50,12 @@ impl Feed {
         Self { station, detector, parser: None, pace, play_time: PlayTime::default(), events }
     }
 
-    /// For a file: what it is ahead at its end, the next one that is sent adds to.
+    /// Creates a feed for a file. Its lead is kept small, because the leads of consecutive files add up.
     pub(crate) fn of_file(events: mpsc::Sender<Event>) -> Self {
         Self { pace: Pace::even(Instant::now().into_std(), FILE_AHEAD), ..Self::new(Station::default(), events) }
     }
 
-    /// Takes the next bytes, and waits where they are ahead of time.
+    /// Parses the next bytes, and sleeps if they are ahead of real time.
     pub(crate) async fn push(&mut self, bytes: &Bytes) -> Result<(), Unplayable> {
         let cuts = match &mut self.parser {
             Some(parser) => parser.push(bytes),
@@ -72,7 +72,7 @@ impl Feed {
         Ok(())
     }
 
-    /// Nothing more comes.
+    /// Flushes the parser at the end of the input.
     pub(crate) async fn finish(mut self) -> Result<(), Unplayable> {
         let cuts = match &mut self.parser {
             Some(parser) => parser.finish(),
@@ -92,7 +92,7 @@ impl Feed {
     }
 
     async fn pass(&mut self, cuts: Vec<Cut>) {
-        // What the stream itself says holds from its last headers on.
+        // An in-stream title applies from the last header frame on.
         let title = self.parser.as_mut().and_then(Parser::take_title);
         let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
         let mut pieces: Vec<_> = cuts.into_iter().map(Piece::Cut).collect();
@@ -103,8 +103,10 @@ impl Feed {
     }
 }
 
-/// Tells the sender.
+/// Passes an event to the sender.
 pub(crate) async fn tell(events: &mpsc::Sender<Event>, event: Event) {
-    // Where it has ended, the input is ended with it.
+    // This fails only if the sender has stopped, which also stops the input.
     let _is_over = events.send(event).await;
 }
+
+//~ tell>emit pass>forward Station>StreamInfo

@@ -45,13 +45,13 @@ struct Candidate {
 /// The probes of a list of addresses.
 pub(crate) struct Probes {
     options: Arc<Options>,
-    /// Of the last connection.
+    /// The round-trip time of the last connection.
     round_trip: RoundTrip,
     /// In order of preference.
     candidates: Vec<Candidate>,
     running: FuturesUnordered<BoxFuture<'static, (usize, io::Result<Reached>)>>,
     next_round: Instant,
-    /// Why the last address has failed.
+    /// The error of the address that failed last.
     pub(crate) problem: Option<String>,
 }
 
@@ -64,8 +64,8 @@ impl Probes {
 
     /// The best address that responds, each at most once. `None` when all have failed or were returned.
     ///
-    /// An address is passed over only if it stays silent while a later one responds. When the sender's own line stalls, all
-    /// respond together afterwards, and the first is returned.
+    /// An address is skipped only if it does not respond while a later one does. When the sender's own uplink stalls,
+    /// all addresses respond together afterwards, and the first is returned.
     pub(crate) async fn next(&mut self) -> Option<(Address, Reached)> {
         loop {
             let preferred = self.candidates.iter().position(|it| !matches!(it.state, State::Done))?;
@@ -126,7 +126,8 @@ impl Probes {
         }
     }
 
-    /// The first address is in every round that has another, so that both meet the line in the same state.
+    /// Starts a round of probes. Every round includes the first address, so that it sees the same network conditions as
+    /// the others.
     fn start_round(&mut self) {
         self.next_round = Instant::now() + ROUND_EVERY.max(self.round_trip.0);
         let is_open = |candidate: &Candidate| matches!(candidate.state, State::Unknown);
@@ -157,3 +158,5 @@ async fn probe(options: Arc<Options>, address: Address) -> io::Result<Reached> {
     // The shortest of three samples, because a lost packet or a stall lengthens any one of them.
     Ok(Reached { connection, is_node, round_trip: RoundTrip(handshake.min(exchange)) })
 }
+
+//~ Reached#0>ProbeResult ROUND_EVERY>ROUND_INTERVAL ask>exchange_options

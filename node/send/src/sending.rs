@@ -1,4 +1,5 @@
-//! Keeps the stream going to some node. One that seems to be gone is kept until another has taken over: it may be the only one.
+//! The sender's main loop. It keeps a stalled connection until another node has taken over, because that node may be
+//! the only one.
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
@@ -21,25 +22,26 @@ use crate::{
     streams::Streams,
 };
 
-/// How often times are looked at.
+/// How often timeouts are checked.
 const TICK: Duration = Duration::from_millis(50);
-/// After all nodes were tried: the first wait, and the longest. Listeners' cushions run out meanwhile.
+/// Initial and maximum delay after all nodes have failed. Both are short, because listeners' buffers are draining.
 const DIAL_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
-/// The waits begin anew when a connection has lasted so long.
+/// The backoff is reset when a connection has lasted this long.
 const WELL_AFTER: Duration = Duration::from_secs(1);
-/// How often names are looked up, while no node takes the stream.
+/// How often host names are resolved while no node accepts the stream.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
-/// An encoder that has sent nothing for so long is no reason to take the mount from its fallback.
+/// If the encoder has sent nothing for this long, the sender does not reconnect, so that the fallback keeps the mount.
 const STALLED: Duration = Duration::from_secs(2);
-/// A mount that is in use for so long is another's, and not this sender's own by a connection that is about to end.
+/// A mount that stays in use for this long is held by another source, not by this sender's previous connection.
 const IN_USE_AFTER: Duration = Duration::from_secs(3);
-/// How long the rest of a stream that has ended waits for a node, and after a stop.
+/// How long to keep trying to deliver the rest of a stream that has ended.
 const REST_LIMIT: Duration = Duration::from_secs(30);
+/// The same timeout after a stop request.
 const STOP_LIMIT: Duration = Duration::from_secs(3);
 
 type Work<T> = Option<BoxFuture<'static, T>>;
 
-/// What has come of work, if there is any.
+/// Awaits and clears a pending future. Never completes if there is none.
 async fn done<T>(work: &mut Work<T>) -> T {
     let Some(running) = work else { return pending().await };
     let done = running.await;
@@ -52,7 +54,7 @@ async fn report(link: &mut Option<Link>) -> io::Result<Report> {
     link.report().await
 }
 
-/// The sender.
+/// The state of the main loop.
 pub(crate) struct Sending {
     dialer: Dialer,
     kind: Kind,
@@ -60,20 +62,21 @@ pub(crate) struct Sending {
     nodes: Nodes,
     link: Option<Link>,
     dialing: Work<Result<(Link, Report), Failure>>,
-    /// [`Dialer::requests`] when that began.
+    /// The value of [`Dialer::requests`] when the current dial began.
     requests_before: u64,
     looking: Work<Result<Vec<Address>, String>>,
     backoff: Backoff,
     next_dial: Instant,
     next_look_up: Instant,
     in_use_since: Option<Instant>,
-    /// Since when the node has all of a stream that has ended.
+    /// Since when the node has had all of a stream that has ended.
     whole_since: Option<Instant>,
     stopped: Option<Instant>,
-    /// The node that it is at, or was; and whether another source is heard there.
+    /// The name of the current or last node.
     node: String,
+    /// Whether a source with a higher priority is on air.
     waits: bool,
-    /// Whether a node has had this stream.
+    /// Whether any node has accepted the current stream.
     has_begun: bool,
     reconnects: u64,
     problem: String,
@@ -104,7 +107,7 @@ impl Sending {
         }
     }
 
-    /// Until no more events come, and all is sent.
+    /// Runs until the event channel is closed and everything has been sent.
     pub(crate) async fn run(
         mut self,
         mut events: mpsc::Receiver<Event>,
@@ -116,14 +119,14 @@ impl Sending {
         while is_fed || self.streams.first().is_some() {
             let is_full = self.kind == Kind::File && self.streams.first().is_some_and(|it| it.backlog.is_full());
             tokio::select! {
-                // Reports first: where this process did not run, they have come all the same.
+                // Read reports first: they may have arrived while this process was paused.
                 biased;
                 report = report(&mut self.link) => self.take_report(report)?,
                 dialed = done(&mut self.dialing) => self.take_dialed(dialed)?,
                 found = done(&mut self.looking) => match found {
                     Ok(found) => self.nodes.found = found,
                     Err(why) if self.nodes.in_order().is_empty() => self.problem = why,
-                    // Those that are known are tried on, and say more of what is wrong.
+                    // The known addresses are still being retried, and their errors are more informative.
                     Err(_) => {}
                 },
                 () = stop.cancelled(), if self.stopped.is_none() => self.stopped = Some(Instant::now()),
@@ -172,7 +175,7 @@ impl Sending {
     }
 
     fn take_dialed(&mut self, dialed: Result<(Link, Report), Failure>) -> Result<(), SendError> {
-        // Also after a success: a node that lets the sender in and drops it is not called without a pause.
+        // Back off after a success too, in case the node accepts the sender and then drops it.
         self.next_dial = Instant::now() + self.backoff.step();
         let Some(stream) = self.streams.first() else { return Ok(()) };
         let in_use_since = self.in_use_since.take().unwrap_or_else(Instant::now);
@@ -191,7 +194,7 @@ impl Sending {
             Err(Failure::InUse) => {
                 self.in_use_since = Some(in_use_since);
                 if in_use_since.elapsed() >= IN_USE_AFTER && self.link.is_none() && self.kind != Kind::File {
-                    // Listeners hear that one meanwhile.
+                    // Discard the backlog, because listeners are hearing the other source.
                     stream.backlog.forget_below(stream.backlog.end());
                 }
                 SendError::InUse.to_string()
@@ -209,11 +212,11 @@ impl Sending {
         }
     }
 
-    /// Gives the link what is new, and looks for another where it is no use.
+    /// Passes new frames to the link, and dials another node if the link is unusable.
     fn see_to_the_link(&mut self) {
         let Some(stream) = self.streams.first() else { return };
         if self.link.take_if(|link| !link.fill(&stream.backlog)).is_some() {
-            self.problem = "the line is slower than the stream".into();
+            self.problem = "the connection is too slow for the stream's bitrate".into();
         }
         let has_news = !stream.backlog.is_taken() || stream.fed.elapsed() < STALLED || stream.has_ended;
         let working = self.link.as_ref().filter(|link| !link.is_silent() || link.ended.is_some());
@@ -244,7 +247,7 @@ impl Sending {
         }
     }
 
-    /// Closes a stream that has ended, when a node has all of it or none will.
+    /// Closes a stream that has ended, once a node has all of it or delivery has timed out.
     fn see_to_the_end(&mut self) -> Result<(), SendError> {
         let is_due = self.streams.are_too_many() || self.stopped.is_some_and(|at| at.elapsed() >= STOP_LIMIT);
         let Some(stream) = self.streams.first().filter(|stream| stream.has_ended || is_due) else { return Ok(()) };
@@ -268,14 +271,14 @@ impl Sending {
 
     fn close_stream(&mut self) {
         self.streams.close_first();
-        // The next one may as well go there.
+        // The next stream may use the same node.
         (self.nodes.left, self.nodes.kept) = (None, None);
         (self.link, self.dialing, self.whole_since, self.has_begun) = (None, None, None, false);
     }
 
     fn status(&mut self) -> Status {
         let (state, problem) = match &self.link {
-            Some(link) if link.is_silent() => (State::Connecting, format!("{}: it says nothing", self.node)),
+            Some(link) if link.is_silent() => (State::Connecting, format!("{}: not responding", self.node)),
             Some(_) => (if self.waits { State::Waiting } else { State::OnAir }, String::new()),
             None if self.streams.first().is_some() => (State::Connecting, self.problem.clone()),
             None => (State::Idle, self.streams.problem.clone()),
@@ -283,3 +286,5 @@ impl Sending {
         Status { state, problem, node: self.node.clone(), reconnects: self.reconnects, ..self.streams.status() }
     }
 }
+
+//~ DIAL_EVERY>DIAL_BACKOFF WELL_AFTER>STABLE_AFTER LOOK_UP_EVERY>LOOKUP_INTERVAL STALLED>STALL_TIMEOUT REST_LIMIT>DRAIN_TIMEOUT STOP_LIMIT>STOP_TIMEOUT Work>Pending done#0>complete Sending>SendLoop looking>resolving whole_since>delivered_since waits>is_waiting see_to_the_link>maintain_link see_to_the_end>finish_stream is_well>is_healthy has_news>has_audio take_report>handle_report take_dialed>handle_dial_result is_fed>is_input_open

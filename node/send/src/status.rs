@@ -1,40 +1,40 @@
-//! What the sender does, in one line.
+//! The sender's status, and its one-line display.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// What the sender does.
+/// The sender's connection state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
     /// There is nothing to send.
     #[default]
     Idle,
-    /// It has no node, or none that is of use.
+    /// The sender has no working connection.
     Connecting,
-    /// A node takes its frames.
+    /// A node is receiving the stream.
     OnAir,
-    /// A source of a higher priority is heard.
+    /// A source with a higher priority is on air.
     Waiting,
 }
 
-/// How it goes.
+/// The sender's progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
-    /// What it does.
+    /// The connection state.
     pub state: State,
-    /// The node that it sends to, or sent to last.
+    /// The name of the current or last node.
     pub node: String,
-    /// How long that plays which nodes have taken.
+    /// The duration of the audio that nodes have acknowledged.
     pub sent_ms: u64,
-    /// How long that plays which no node has taken yet.
+    /// The duration of the audio that no node has acknowledged yet.
     pub behind_ms: u64,
-    /// How long that plays which nobody will hear: it was too old, or another source was heard meanwhile.
+    /// The duration of the audio that was dropped, because it was too old or another source was on air.
     pub left_out_ms: u64,
-    /// How often it went on in another connection.
+    /// How often a stream was resumed on a new connection.
     pub reconnects: u64,
-    /// What is in the way, or was wrong with the last encoder; else empty.
+    /// The current connection error or the last encoder's error; empty if there is none.
     pub problem: String,
 }
 
@@ -83,3 +83,5 @@ mod tests {
         );
     }
 }
+
+//~ the_line_says_only_what_there_is_to_say>status_line_omits_empty_fields well>healthy ill>failing

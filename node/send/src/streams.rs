@@ -1,4 +1,5 @@
-//! What is to be sent: as a rule one stream, and more where an encoder came anew before a node had all of the one before.
+//! The queue of streams to send. It usually has one, and has more if an encoder reconnects before its previous stream
+//! was delivered.
 
 use std::collections::VecDeque;
 
@@ -10,34 +11,35 @@ use crate::{
     paced_input::{Event, Station},
 };
 
-/// Of more, the oldest is given up.
+/// Beyond this number, the oldest stream is dropped.
 const STREAMS_MAX: usize = 4;
 
 /// One encoder's stream.
 pub(crate) struct Stream {
     pub(crate) station: Station,
     pub(crate) backlog: Backlog,
-    /// When its last piece came, or its end.
+    /// When the last frame, title or end marker arrived.
     pub(crate) fed: Instant,
     pub(crate) has_ended: bool,
 }
 
-/// The streams in order; their pieces are numbered through.
+/// The streams in order. Sequence numbers continue from one stream to the next.
 #[derive(Default)]
 pub(crate) struct Streams {
     all: VecDeque<Stream>,
-    /// One that waits for its stream.
+    /// A title that arrived before its stream.
     title: Option<Piece>,
-    /// What was wrong with the last encoder.
+    /// The last encoder's error.
     pub(crate) problem: String,
-    /// Of those that are over: the number after their last, and how long that plays which was sent and left out.
+    /// The sequence number after the last closed stream.
     next: u64,
+    /// This and `left_out_us` are totals over the closed streams.
     sent_us: u64,
     left_out_us: u64,
 }
 
 impl Streams {
-    /// The one that is being sent.
+    /// The stream that is being sent.
     pub(crate) fn first(&mut self) -> Option<&mut Stream> {
         self.all.front_mut()
     }
@@ -62,12 +64,12 @@ impl Streams {
         }
     }
 
-    /// Whether the first has to make room.
+    /// Whether the oldest stream must be dropped.
     pub(crate) fn are_too_many(&self) -> bool {
         self.all.len() > STREAMS_MAX
     }
 
-    /// Goes on to the next one.
+    /// Removes the oldest stream, and adds its counters to the totals.
     pub(crate) fn close_first(&mut self) {
         let Some(Stream { backlog, .. }) = self.all.pop_front() else { return };
         self.next = backlog.end();
@@ -75,7 +77,7 @@ impl Streams {
         self.left_out_us += backlog.lost_us() + backlog.behind_us();
     }
 
-    /// The figures.
+    /// A status with only the durations filled in.
     pub(crate) fn status(&self) -> Status {
         let sum = |of: fn(&Backlog) -> u64| self.all.iter().map(|stream| of(&stream.backlog)).sum::<u64>();
         Status {
@@ -86,3 +88,5 @@ impl Streams {
         }
     }
 }
+
+//~ fed>last_input take#0>handle_event

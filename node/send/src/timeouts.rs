@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use autoradio_policy::sender_messages::REPORT_EVERY_MS;
 
-/// Three reports and a half.
+/// Three and a half report intervals.
 const SILENT: Duration = Duration::from_millis(REPORT_EVERY_MS * 7 / 2);
-/// A node may report for a moment that it has no majority during an election.
+/// During an election, a node may briefly report that it has no majority.
 const ALONE: Duration = Duration::from_millis(300);
-/// Covers jitter, and a machine that is busy.
+/// How long to wait for a preferred node. It covers jitter and a busy machine.
 const PREFERENCE: Duration = Duration::from_millis(150);
 /// The first packet, its retransmission after a second, and a short request.
 const PROBE: Duration = Duration::from_millis(2_500);
@@ -30,7 +30,7 @@ impl RoundTrip {
         SILENT + self.0.min(FAILOVER_ROUND_TRIP_MAX)
     }
 
-    /// A node that has reported no majority for this long is left for one that has a majority.
+    /// The sender moves to another node if its own has reported no majority for this long.
     pub(crate) fn cut_off_after(self) -> Duration {
         ALONE + self.0 * 2
     }
@@ -40,12 +40,12 @@ impl RoundTrip {
         PREFERENCE + self.0.min(FAILOVER_ROUND_TRIP_MAX).saturating_sub(other.0) * 2
     }
 
-    /// For connecting, TLS and one request.
+    /// The timeout for connecting, TLS and one request.
     pub(crate) fn probe_timeout(self) -> Duration {
         PROBE + self.0 * 4
     }
 
-    /// From the request to the first report.
+    /// The timeout from the source request to the first report.
     pub(crate) fn admission_timeout(self) -> Duration {
         ADMISSION + self.0 * 8
     }
@@ -55,7 +55,7 @@ impl RoundTrip {
         SETTLE + self.0 * 2
     }
 
-    /// For closing the connection after that.
+    /// How long to wait for the node to close the connection after the end marker.
     pub(crate) fn close_timeout(self) -> Duration {
         CLOSE + self.0 * 2
     }
@@ -80,3 +80,5 @@ mod tests {
         assert_eq!(waits, [730, 150, 150]);
     }
 }
+
+//~ ALONE>ISOLATION

@@ -18,9 +18,9 @@ const MARK: &str = "…";
 /// Parts of the names of secret fields. Hashes count, because they allow offline guessing.
 const SECRET_NAMES: [&str; 5] = ["password", "secret", "hash", "token", "private"];
 
-/// What may be shown of a URL.
+/// The parts of a URL that are safe to show.
 struct PublicParts<'a> {
-    /// With its `://`; empty for a relative URL.
+    /// Includes the `://`; empty for a relative URL.
     scheme: &'a str,
     has_userinfo: bool,
     /// Host, port and path; `None` if they cannot be told apart from a password.

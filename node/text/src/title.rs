@@ -47,7 +47,7 @@ impl Title {
         &self.0
     }
 
-    /// What players show.
+    /// The text that players show.
     #[must_use]
     pub fn text(&self) -> &str {
         split(&self.0).0

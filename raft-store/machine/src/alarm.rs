@@ -1,50 +1,51 @@
-//! Alarms, as etcd's: raised for a member, replicated, and while one stands some commands are refused (etcd's
-//! `applierV3Capped` and `applierV3Corrupt`). What is the cluster's own goes on: streams must not stop for them.
+//! Replicated alarms, as in etcd. While an alarm is active, some commands are rejected (etcd's `applierV3Capped` and
+//! `applierV3Corrupt`). The cluster's internal commands are exempt, so that streams keep playing.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Command, Machine, NodeId, Op, Refusal, TxnRequest, quota, schema};
 
-/// Alarms at a time. As in etcd they may be raised for members that there are not; each command asks whether one stands.
+/// Maximum number of active alarms. As in etcd, an alarm may name a member that does not exist, and every command scans
+/// the alarms.
 const ALARMS_MAX: usize = 1_000;
 
-/// What an alarm says.
+/// The condition that an alarm reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AlarmKind {
-    /// The store has reached its quota: nothing is added but what is the cluster's own.
+    /// The store has reached its quota. Only the cluster's internal commands may add data.
     NoSpace,
-    /// Members do not have the same: clients change nothing.
+    /// The members' states differ. Client writes are rejected.
     Corrupt,
 }
 
-/// An alarm that stands until it is disarmed.
+/// An alarm, which stays active until it is disarmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Alarm {
-    /// The member that raised it, or that it was raised for.
+    /// The member that the alarm concerns.
     pub member: NodeId,
-    /// What it says.
+    /// The reported condition.
     pub kind: AlarmKind,
 }
 
 impl Machine {
-    /// The alarms that stand, by member.
+    /// The active alarms, ordered by member.
     #[must_use]
     pub fn alarms(&self) -> Vec<Alarm> {
         self.alarms.iter().copied().collect()
     }
 
-    /// Whether an alarm of this kind stands, for whichever member.
+    /// Whether any member has an active alarm of this kind.
     #[must_use]
     pub fn is_alarmed(&self, kind: AlarmKind) -> bool {
         self.alarms.iter().any(|alarm| alarm.kind == kind)
     }
 
-    /// Refuses what may not be done while alarms stand.
+    /// Rejects a command that an active alarm forbids.
     pub(crate) fn check_alarms(&self, command: &Command) -> Result<(), Refusal> {
         if self.alarms.is_empty() || is_own(command) {
             return Ok(());
         }
-        // Leases run out whatever is wrong: a lock must not be held for ever.
+        // Leases may still be revoked, so that no lock is held forever.
         let changes = matches!(
             command,
             Command::Put(_)
@@ -62,7 +63,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Raises or disarms an alarm; whether that changed anything.
+    /// Raises or disarms an alarm. Returns whether that changed anything.
     pub(crate) fn set_alarm(&mut self, alarm: Alarm, active: bool) -> Result<bool, Refusal> {
         if !active {
             return Ok(self.alarms.remove(&alarm));
@@ -74,7 +75,7 @@ impl Machine {
     }
 }
 
-/// Whether a command touches nothing but what is the cluster's own: keys under `autoradio/`, members, nodes' leases.
+/// Whether a command touches only the cluster's internal state: keys under `autoradio/`, members and node leases.
 pub(crate) fn is_own(command: &Command) -> bool {
     match command {
         Command::Put(put) => is_own_key(&put.key),
@@ -108,7 +109,9 @@ pub(crate) fn is_own_key(key: &[u8]) -> bool {
     key.starts_with(schema::ROOT.as_bytes())
 }
 
-/// The end of a range that begins with one of our keys; none for a single key.
+/// Whether a range that starts under `autoradio/` also ends there. An empty end means a single key.
 fn is_own_end(end: &[u8]) -> bool {
     end.is_empty() || is_own_key(end) || end == schema::ROOT_END
 }
+
+//~ is_own>is_internal is_own_txn>is_internal_txn is_own_key>is_internal_key is_own_end>is_internal_end asked>attributed

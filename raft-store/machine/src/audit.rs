@@ -1,7 +1,7 @@
-//! The audit log: what somebody changed, who it was, from where and when. The last [`ENTRIES_MAX`] changes, replicated.
+//! The replicated audit log: the last [`ENTRIES_MAX`] changes, each with its author, address and time.
 //!
-//! Written by `apply` for every [`crate::Command::As`] that was carried out; what nodes do by themselves is not in it.
-//! It holds no passwords or hashes and, from [`crate::Level::THIRD`] on, no secret parts of URLs.
+//! `apply` writes entries for every successful [`crate::Command::As`]. Commands that nodes issue themselves are not
+//! logged. The log holds no passwords or hashes and, from [`crate::Level::THIRD`] on, no secret parts of URLs.
 
 mod describe;
 mod difference;
@@ -14,35 +14,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Caller, Machine, Who};
 
-/// Entries kept: some months of a station, and at most some megabytes.
+/// Number of entries kept. This covers a few months of a typical station, and takes a few megabytes at most.
 const ENTRIES_MAX: usize = 1_000;
-/// Entries of one command: a delete of all mounts must not push everything else out.
+/// Maximum entries per command, so that deleting all mounts does not evict the rest of the log.
 const ENTRIES_PER_COMMAND: usize = 50;
-/// Nodes' clocks differ by less. An entry that says to be later than the next one by more was made by a clock that was wrong:
-/// the next one's time is its own then, or all that come for years would have that of the wrong one.
+/// Maximum expected clock skew between nodes. Timestamps are kept monotonic only within this skew. Otherwise one clock
+/// that is years ahead would set the time of all later entries.
 const CLOCKS_DIFFER_MS: u64 = 10 * 60 * 1_000;
-/// Bytes of each text; the rest is cut off.
+/// Longer texts are truncated.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-/// One change.
+/// One change in the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
-    /// Counts all entries there ever were, from 1.
+    /// The entry's sequence number, starting at 1.
     pub seq: u64,
-    /// Unix time in milliseconds by the clock of the node that was asked; not before the entry's before it, unless that one's
-    /// clock was wrong.
+    /// Unix time in milliseconds, by the clock of the node that received the request. It is never before the previous
+    /// entry's time, unless that entry's clock was wrong.
     pub at_ms: u64,
-    /// Who: a user, the system's user at the admin socket, or `nobody` where no credentials were demanded.
+    /// The user, the system user at the admin socket, or `nobody` if no credentials were required.
     pub who: String,
-    /// From where.
+    /// The client's address or socket.
     pub from: String,
-    /// What was done: `mount created`.
+    /// The action, such as `mount created`.
     pub action: String,
-    /// To what: `/live.ogg`.
+    /// The object of the action, such as `/live.ogg`.
     pub target: String,
-    /// What changed, as it was; empty where there was nothing.
+    /// The old values of the changed fields; empty if the object is new.
     pub old: String,
-    /// What changed, as it is; empty where there is nothing any more.
+    /// The new values of the changed fields; empty if the object was deleted.
     pub new: String,
 }
 
@@ -54,7 +54,7 @@ impl AuditEntry {
     }
 }
 
-/// A change without who, where and when.
+/// An audit entry without its author, address and time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Change {
     pub(crate) action: String,
@@ -76,7 +76,7 @@ impl Audit {
         self.entries = self.entries.iter().map(|entry| Arc::new(entry.redacted())).collect();
     }
 
-    /// Writes down the first of `count` changes.
+    /// Records up to `ENTRIES_PER_COMMAND` changes, and a summary of the rest. `count` is their total number.
     pub(crate) fn record(&mut self, caller: &Caller, changes: impl Iterator<Item = Change>, count: usize) {
         let more = count.saturating_sub(ENTRIES_PER_COMMAND);
         for change in changes.take(ENTRIES_PER_COMMAND) {
@@ -112,7 +112,7 @@ impl Audit {
     }
 }
 
-/// The text, no longer than what is kept.
+/// Truncates a text to `TEXT_BYTES_MAX`.
 fn cut(text: &str) -> String {
     if text.len() <= TEXT_BYTES_MAX {
         return text.to_owned();
@@ -127,3 +127,5 @@ impl Machine {
         self.audit.entries.iter().rev().map(|entry| &**entry)
     }
 }
+
+//~ CLOCKS_DIFFER_MS>CLOCK_SKEW_MAX_MS cut>truncate

@@ -1,9 +1,9 @@
-//! etcd's users, roles and permissions, and the tokens that stand for users
+//! etcd's users, roles, permissions and auth tokens
 //! (<https://etcd.io/docs/v3.5/op-guide/authentication/rbac/>).
 //!
-//! `revision` is etcd's auth revision: it moves with every change of users and roles, not with tokens, and the store's
-//! revision does not move with it. A command that comes with an older one was judged by what is no longer true, and is
-//! refused; who proposed it looks again.
+//! `revision` is etcd's auth revision. It increases with every change of users and roles, but not of tokens, and is
+//! independent of the store's revision. A command that carries an older auth revision was authorized against stale
+//! data. It is rejected, and the proposer checks it again.
 
 mod change;
 mod check;
@@ -28,17 +28,17 @@ pub use refusal::AuthRefusal;
 
 use crate::{LogIndex, Machine, Rules, ranges::Ranges, span::Span};
 
-/// The user that there must be before auth is enabled, and the role that may do everything, whoever has it.
+/// The name of the user that must exist before auth is enabled, and of the role that permits everything.
 pub const ROOT: &str = "root";
 
-/// etcd's auth revision of a store that nothing was done to.
+/// The auth revision of a new store, as in etcd.
 const FIRST_REVISION: u64 = 1;
 
-/// A user. Roles are names, as etcd has them: a role that is deleted is taken from its users.
+/// A user. As in etcd, roles are referenced by name, and deleting a role removes it from its users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
-    /// The password's hash as a PHC string; empty for one that nothing matches; `None` for a user that logs in
-    /// by certificate only.
+    /// The password hash as a PHC string. An empty string matches no password. `None` means that the user logs in by
+    /// certificate only.
     pub password_hash: Option<String>,
     /// Roles, by name.
     pub roles: BTreeSet<String>,
@@ -55,18 +55,18 @@ impl User {
 /// Permissions by key and range end.
 type Role = BTreeMap<(Bytes, Bytes), PermissionKind>;
 
-/// A token that was given out.
+/// An issued auth token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthToken {
-    /// Whose it is.
+    /// The user that the token authenticates.
     pub user: String,
-    /// The log index at which it was given out or last told to be in use: those who count its time begin anew when it
-    /// moves.
+    /// The log index at which the token was issued or last reported in use. Its expiry timer restarts when this
+    /// changes.
     pub touched: LogIndex,
 }
 
-/// What is kept in snapshots. People change users and roles, seldom, so that these are copied whole; tokens come with each
-/// command of etcdctl's.
+/// The auth state stored in snapshots. Users and roles rarely change, so they are copied on write. Tokens use a
+/// persistent map, because every etcdctl command creates one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuthState {
     pub(crate) enabled: bool,
@@ -88,7 +88,7 @@ impl Default for AuthState {
     }
 }
 
-/// What a role lets its users read and write.
+/// The key ranges that a role may read and write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Allowed {
     read: Ranges,
@@ -110,14 +110,14 @@ impl Allowed {
     }
 }
 
-/// The state with what follows from it.
+/// The auth state, with indexes derived from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Auth {
     state: AuthState,
-    /// By role. What the roles of a user allow together is worked out when it is asked: a change of one role must not
-    /// cost as much as there are users.
+    /// The allowed ranges per role. A user's roles are combined on each check, so that the cost of changing a role does
+    /// not grow with the number of users.
     by_role: Arc<BTreeMap<String, Allowed>>,
-    /// The same as [`Machine`]'s.
+    /// A copy of the [`Machine`]'s current rules.
     pub(crate) rules: Rules,
 }
 
@@ -131,7 +131,7 @@ impl Auth {
         &self.state
     }
 
-    /// What a user's roles allow to write, or to read.
+    /// The ranges that a user's roles allow writing or, if `write` is false, reading.
     fn allowed(&self, user: &User, write: bool) -> Vec<Cow<'_, Ranges>> {
         if self.rules == Rules::FirstRelease {
             let permissions = user.roles.iter().filter_map(|role| self.state.roles.get(role)).flatten();
@@ -159,7 +159,7 @@ impl Machine {
         self.auth.state.revision
     }
 
-    /// A user.
+    /// Looks up a user by name.
     #[must_use]
     pub fn auth_user(&self, name: &str) -> Option<&User> {
         self.auth.state.users.get(name)
@@ -175,7 +175,7 @@ impl Machine {
         self.auth.state.roles.keys()
     }
 
-    /// A role's permissions by key; that of `root` is for everything.
+    /// A role's permissions, ordered by key. The role `root` has one permission that covers all keys.
     #[must_use]
     pub fn auth_role(&self, name: &str) -> Option<Vec<Permission>> {
         let role = self.auth.state.roles.get(name)?;
@@ -196,3 +196,5 @@ impl Machine {
         self.auth.state.tokens.iter()
     }
 }
+
+//~ Allowed>RoleRanges by>from_role

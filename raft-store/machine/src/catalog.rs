@@ -1,4 +1,4 @@
-//! The machine's view for policy: what the keys below `autoradio/` mean.
+//! A typed view of the keys below `autoradio/`.
 
 use std::sync::Arc;
 
@@ -10,54 +10,53 @@ use crate::{
     span::Span,
 };
 
-/// A map by key whose copies share what they have in common: a copy costs nothing, and a change costs the same however many
-/// entries there are.
+/// A persistent ordered map. Clones share structure, so cloning is free and a change does not copy the whole map.
 pub type SharedMap<K, V> = imbl::OrdMap<K, V>;
 
 /// Mounts, members, origins and settings at one revision. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalog {
-    /// The revision that this is a picture of.
+    /// The store revision that this catalog reflects.
     pub revision: Revision,
     /// Mounts by name.
     pub mounts: SharedMap<MountName, Arc<Mount>>,
     /// Members by id.
     pub members: SharedMap<NodeId, Arc<Member>>,
-    /// Source leases by mount.
+    /// The current claim of each mount that has one.
     pub origins: SharedMap<MountName, Claim>,
-    /// Revisions at which the mounts were created: a mount that was deleted and made anew is another one.
+    /// The revision at which each mount was created. It distinguishes a recreated mount from the deleted one.
     pub created: SharedMap<MountName, u64>,
-    /// The URLs that are told of events.
+    /// The configured webhooks.
     pub hooks: Arc<[Hook]>,
-    /// Who makes the transcoding mounts, by mount.
+    /// The node that transcodes each transcoded mount.
     pub transcoders: SharedMap<MountName, Transcoding>,
-    /// What all nodes share, as far as it was decided.
+    /// The cluster-wide settings that have been set.
     pub settings: Arc<Settings>,
-    /// What is under [`ACME_CHALLENGE_KEY`].
+    /// The value of [`ACME_CHALLENGE_KEY`].
     pub acme_challenge: Option<Arc<str>>,
 }
 
-/// A source lease that is held.
+/// A node's claim to be a mount's origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     /// The fencing number: [`Origin::epoch`], or else the mod revision of the key.
     pub epoch: u64,
-    /// Who holds it.
+    /// The holder of the claim.
     pub origin: Arc<Origin>,
 }
 
 impl Catalog {
-    /// The revision at which a mount was created; 0 where there is no such mount.
+    /// The revision at which a mount was created; 0 if there is no such mount.
     #[must_use]
     pub fn created(&self, mount: &MountName) -> u64 {
         self.created.get(mount).copied().unwrap_or(0)
     }
 
-    /// Takes over what changed.
+    /// Updates the catalog from a command's events.
     pub(crate) fn follow(&mut self, revision: Revision, events: &[Event]) {
         self.revision = revision;
         for event in events {
-            // Foreign keys are no matter here, and ours were checked before they were written.
+            // Internal keys were validated when they were written, so an invalid key can be skipped.
             let Ok(kind) = schema::kind(&event.kv.key) else { continue };
             let put = (event.kind == EventKind::Put).then_some(&event.kv);
             match kind {
@@ -118,7 +117,7 @@ impl Catalog {
         }
     }
 
-    /// Reads everything anew.
+    /// Rebuilds the catalog from the store.
     pub(crate) fn read(&mut self, store: &Mvcc) {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let put = |pair: Pair<'_>| Event { kind: EventKind::Put, kv: pair.to_kv(), prev_kv: None };
@@ -134,3 +133,5 @@ impl Claim {
         Some(Self { epoch: origin.epoch.or(u64::try_from(kv.mod_revision).ok())?, origin })
     }
 }
+
+//~ follow>apply_events follow_member>apply_member_event read>rebuild

@@ -1,4 +1,4 @@
-//! How commands become bytes of log entries: a format version, then postcard.
+//! Encodes commands for the log: a format version, then postcard.
 
 use std::cell::Cell;
 
@@ -13,16 +13,18 @@ const FORMAT: u8 = 1;
 /// [`FORMAT`] so that later formats can count up.
 const FIRST_RELEASE_FORMAT: u8 = 0x81;
 
-/// An entry that cannot be read.
+/// A log entry that cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum CodecError {
-    /// Written by a newer program: the node must stop and say so, never skip.
-    #[error("the log entry has format {found}, this program reads up to {FORMAT}; upgrade autoradio first")]
+    /// A newer version wrote the entry. The node must stop and report this; it must never skip the entry.
+    #[error(
+        "the log entry has format {found}, but this version only reads formats up to {FORMAT}; upgrade autoradio first"
+    )]
     Newer {
-        /// The format found.
+        /// The entry's format version.
         found: u8,
     },
-    /// Damaged, or a command of a newer program.
+    /// The entry is corrupt, or holds a command of a newer version.
     #[error("the log entry cannot be read: {0}; if another node runs a newer autoradio, upgrade this one")]
     Damaged(String),
 }
@@ -70,9 +72,9 @@ impl Command {
     }
 }
 
-/// How deep commands may be inside each other: twice what is taken at the door.
+/// Maximum nesting depth of commands: twice the depth that the API accepts.
 const NESTING: usize = 32;
-/// The first release logged whatever protobuf's recursion limit let through: up to 50 transactions inside each other.
+/// The first release logged whatever protobuf's recursion limit allowed: up to 50 nested transactions.
 const FIRST_RELEASE_NESTING: usize = 64;
 
 thread_local! {
@@ -80,7 +82,7 @@ thread_local! {
     static NESTED_MAX: Cell<usize> = const { Cell::new(NESTING) };
 }
 
-/// Reads what may hold others of its kind: an entry of a megabyte could nest so many that reading it ends the process.
+/// Deserializes a recursive field with a depth limit. Without one, a 1 MB entry could overflow the stack.
 pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<T, D::Error> {
     struct Level;
     impl Drop for Level {
@@ -100,10 +102,10 @@ pub(crate) fn nested<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserialize
 pub mod hex_serde {
     use super::Deserialize;
 
-    /// Writes the id in hex for people's formats, as a number in binary ones.
+    /// Writes the id as hex in human-readable formats, and as a number in binary formats.
     ///
     /// # Errors
-    /// The serialiser's.
+    /// Any error of the serializer.
     pub fn serialize<S: serde::Serializer>(id: &u64, s: S) -> Result<S::Ok, S::Error> {
         if s.is_human_readable() { s.serialize_str(&format!("{id:x}")) } else { s.serialize_u64(*id) }
     }
@@ -121,3 +123,5 @@ pub mod hex_serde {
         }
     }
 }
+
+//~ Level>DepthGuard _level>_guard

@@ -1,5 +1,5 @@
-//! What can be asked of the machine: the commands of log entries, and reads.
-//! Field for field these are etcd's `etcdserverpb` requests, so that the etcd API is a mapping and no more.
+//! The state machine's commands and read requests. They mirror etcd's `etcdserverpb` requests field by field, so that
+//! the etcd API is a plain mapping.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -17,68 +17,68 @@ pub enum Command {
     Put(PutRequest),
     /// Delete a key or a range.
     Delete(DeleteRequest),
-    /// Compare, then one of two lists of operations.
+    /// Evaluate comparisons, then run one of two lists of operations.
     Txn(TxnRequest),
-    /// Forget history before a revision.
+    /// Discard history before a revision.
     Compact {
         /// The revision up to which history is dropped.
         revision: Revision,
     },
     /// Grant a lease; `id` 0 asks the machine to choose one.
     LeaseGrant {
-        /// The wanted id, or 0.
+        /// The requested id, or 0.
         id: LeaseId,
         /// Time to live, in seconds.
         ttl_s: i64,
     },
-    /// Revoke a lease and delete the keys that hang on it.
+    /// Revoke a lease and delete its attached keys.
     LeaseRevoke {
-        /// The lease.
+        /// The lease to revoke.
         id: LeaseId,
     },
-    /// Add a member; the machine gives it its id from the cluster id and the log index.
+    /// Add a member. Its id is derived from the cluster id and the log index.
     MemberAdd(MemberAdd),
-    /// Replace what a member says of itself.
+    /// Update a member's attributes.
     MemberUpdate(MemberUpdate),
-    /// Remove a member; its id is never given again.
+    /// Remove a member. Its id is never reused.
     MemberRemove {
-        /// The member.
+        /// The member to remove.
         id: NodeId,
     },
     /// Raise or disarm an alarm.
     Alarm {
-        /// Which.
+        /// The alarm to change.
         alarm: Alarm,
-        /// Whether it is raised.
+        /// True to raise the alarm, false to disarm it.
         active: bool,
     },
-    /// Grant a node's own lease, on which its source leases hang: also where the store is full.
+    /// Grant a node's own lease, to which its claims are attached. Allowed even when the store is full.
     NodeLease {
         /// Time to live, in seconds.
         ttl_s: i64,
     },
-    /// Join tokens, and the change to TLS.
+    /// Manage join tokens, or the migration to TLS.
     Trust(crate::TrustCommand),
     /// Change users, roles or tokens.
     Auth(AuthCommand),
-    /// A command that somebody asked for: carried out if they may, and written down.
+    /// A command on behalf of a caller. It is checked against the caller's permissions, and audited.
     As(Box<Asked>),
-    /// What a member says that its program knows.
+    /// Record the feature level that a member's version supports.
     MemberLevel {
-        /// The member.
+        /// The reporting member.
         id: NodeId,
-        /// The highest level that it can follow.
+        /// The highest level that the member supports.
         level: Level,
     },
-    /// Raise the cluster's level: every member can follow.
+    /// Raise the cluster's feature level. Every member must support the new level.
     Raise {
-        /// To this.
+        /// The new level.
         to: Level,
     },
 }
 
 impl Command {
-    /// The command itself, whoever asks for it.
+    /// The command without its [`Command::As`] wrapper, if it has one.
     #[must_use]
     pub fn asked(&self) -> &Self {
         match self {
@@ -88,38 +88,38 @@ impl Command {
     }
 }
 
-/// The birth of a cluster.
+/// Creates a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InitRequest {
     /// The new cluster's id.
     pub cluster_id: ClusterId,
-    /// Its first members, with their ids.
+    /// The initial members, with their ids.
     pub members: Vec<Member>,
 }
 
 /// A member to be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberAdd {
-    /// Name; empty for a member that was only announced by its peer URLs.
+    /// The name; empty for a member that was added by its peer URLs only.
     pub name: String,
-    /// Where its peers reach it.
+    /// The URLs at which other nodes reach the member.
     pub peer_urls: Vec<String>,
     /// Whether it must stay a learner until promoted by hand.
     pub learner: bool,
 }
 
-/// What a member says of itself when it starts or changes. `None` leaves a field as it is.
+/// A change of a member's attributes. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberUpdate {
-    /// The member.
+    /// The member to update.
     pub id: NodeId,
-    /// Its name.
+    /// The new name.
     pub name: Option<String>,
-    /// Where its peers reach it.
+    /// The URLs at which other nodes reach the member.
     pub peer_urls: Option<Vec<String>>,
-    /// Where etcd's clients reach it; not empty means that it has started.
+    /// The URLs at which etcd clients reach the member. Setting them marks the member as started.
     pub client_urls: Option<Vec<String>>,
-    /// What it offers to the public.
+    /// The member's public addresses and capacity.
     pub public: Option<crate::PublicFace>,
     /// Whether it is being drained.
     pub drained: Option<bool>,
@@ -134,13 +134,13 @@ pub struct PutRequest {
     pub key: Bytes,
     /// The value.
     pub value: Bytes,
-    /// Lease to hang the key on; 0 for none.
+    /// The lease to attach the key to; 0 for none.
     pub lease: LeaseId,
-    /// Return the pair before.
+    /// Return the previous key-value pair.
     pub prev_kv: bool,
-    /// Keep the present value.
+    /// Keep the current value.
     pub ignore_value: bool,
-    /// Keep the present lease.
+    /// Keep the current lease.
     pub ignore_lease: bool,
 }
 
@@ -149,9 +149,9 @@ pub struct PutRequest {
 pub struct DeleteRequest {
     /// The first key.
     pub key: Bytes,
-    /// Empty: just `key`. A single zero byte: all keys from `key` on. Else the end, not included.
+    /// The exclusive end of the range. Empty means only `key`; a single zero byte means all keys from `key` on.
     pub range_end: Bytes,
-    /// Return the pairs before.
+    /// Return the deleted key-value pairs.
     pub prev_kv: bool,
 }
 
@@ -183,24 +183,24 @@ pub enum SortTarget {
     Value,
 }
 
-/// etcd's `RangeRequest`, less `serializable`, which is decided before the machine is asked.
+/// etcd's `RangeRequest` without `serializable`, which is handled before the read reaches the state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeRequest {
     /// The first key.
     pub key: Bytes,
     /// As in [`DeleteRequest::range_end`].
     pub range_end: Bytes,
-    /// At most so many pairs; 0 for all.
+    /// Maximum number of pairs; 0 for no limit.
     pub limit: i64,
     /// Read at this revision; 0 or less for the newest.
     pub revision: Revision,
-    /// Order.
+    /// The sort direction.
     pub sort_order: SortOrder,
-    /// What the order is of.
+    /// The field to sort by.
     pub sort_target: SortTarget,
-    /// Leave values out.
+    /// Omit the values.
     pub keys_only: bool,
-    /// Only count.
+    /// Return only the count.
     pub count_only: bool,
     /// Only pairs with at least this mod revision; 0 for no bound.
     pub min_mod_revision: Revision,
@@ -215,15 +215,15 @@ pub struct RangeRequest {
 /// The result of a range.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeResponse {
-    /// The pairs.
+    /// The matching key-value pairs.
     pub kvs: Vec<KeyValue>,
-    /// Whether `limit` cut pairs off.
+    /// Whether `limit` truncated the result.
     pub more: bool,
-    /// How many keys the range holds, whatever the limit.
+    /// The number of keys in the range, regardless of the limit.
     pub count: i64,
 }
 
-/// How a comparison compares.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CompareResult {
     /// `==`
@@ -236,7 +236,7 @@ pub enum CompareResult {
     NotEqual,
 }
 
-/// What a comparison compares, with the value to compare to.
+/// The field to compare, and the value to compare it with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CompareTarget {
     /// The version.
@@ -258,32 +258,34 @@ pub struct Compare {
     pub key: Bytes,
     /// As in [`DeleteRequest::range_end`]: the comparison must hold for every key of the range.
     pub range_end: Bytes,
-    /// How.
+    /// The operator.
     pub result: CompareResult,
-    /// What.
+    /// The field and the value to compare.
     pub target: CompareTarget,
 }
 
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Op {
-    /// Read.
+    /// Read a range.
     Range(RangeRequest),
-    /// Write.
+    /// Write one key.
     Put(PutRequest),
-    /// Delete.
+    /// Delete a key or a range.
     Delete(DeleteRequest),
-    /// A transaction inside.
+    /// Run a nested transaction.
     Txn(#[serde(deserialize_with = "crate::codec::nested")] TxnRequest),
 }
 
 /// etcd's `TxnRequest`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TxnRequest {
-    /// All must hold for `success`, else `failure` is carried out.
+    /// The comparisons that select the branch.
     pub compare: Vec<Compare>,
-    /// Carried out where all comparisons hold.
+    /// The operations to run if all comparisons hold.
     pub success: Vec<Op>,
-    /// Carried out where one does not.
+    /// The operations to run otherwise.
     pub failure: Vec<Op>,
 }
+
+//~ asked#0>inner asked#1>attributed

@@ -1,15 +1,15 @@
-//! The feature level: what all members of a cluster can follow.
+//! Feature levels, which let nodes of different versions share one log.
 //!
-//! Nodes of two versions apply the same log, and must come to the same state. So whatever is new in what `apply` reads,
-//! checks or writes (a command, a field, a bound, a rule) is made use of only from a level on that every member knows. The
-//! leader raises it when they do; it never falls.
+//! All versions must reach the same state from the same log. Anything new that `apply` reads, checks or writes (a
+//! command, field, limit or rule) is therefore used only from a level that every member supports. The leader raises the
+//! level when all members support a higher one. It is never lowered.
 //!
-//! For whoever changes this crate:
-//! - a command and its fields stay as they are; what is to be new is a variant at the end, with a level of its own
-//!   ([`Command::level`]);
-//! - what people may write is checked before it is proposed ([`Machine::check_values`]), by the version that they ask;
-//!   `apply` takes values as they come, and keeps fields that it does not know;
-//! - `tests/machine/replicas.rs` has what each command is encoded as and leads to. Where that changes, versions part.
+//! When you change this crate:
+//! - Leave existing commands and their fields unchanged. Add a variant at the end, with a new level
+//!   ([`Command::level`]).
+//! - Validate user input before it is proposed ([`Machine::check_values`]), on the node that receives it.
+//!   `apply` accepts values as they are, and keeps unknown fields.
+//! - `tests/machine/replicas.rs` pins each command's encoding and result. If they change, versions diverge.
 
 use std::fmt;
 
@@ -22,16 +22,16 @@ use crate::{Command, Machine, Member, NodeId, Refusal, Response, member};
 pub struct Level(u32);
 
 impl Level {
-    /// What every version knows.
+    /// The level that every version supports.
     pub const FIRST: Self = Self(1);
-    /// Files as fallbacks: to a version before it, a mount that has one is no mount.
+    /// Files as fallbacks. Earlier versions ignore a mount that has one.
     pub const SECOND: Self = Self(2);
     /// Deleted file content leaves the key history at once, and the audit log redacts secrets in URLs. `apply` checks
     /// the rights for changes of mounts, and no longer checks reserved paths.
     pub const THIRD: Self = Self(3);
     /// Nodes choose their own epochs, and claim mounts without a majority. `apply` is unchanged.
     pub const FOURTH: Self = Self(4);
-    /// What this version knows.
+    /// The highest level that this version supports.
     pub const KNOWN: Self = Self::FOURTH;
 
     /// The level after this one.
@@ -40,13 +40,13 @@ impl Level {
         Self(self.0.saturating_add(1))
     }
 
-    /// As a number, for the wire.
+    /// The level's number in RPCs.
     #[must_use]
     pub fn number(self) -> u32 {
         self.0
     }
 
-    /// From a number; 0 is what versions say that know of no levels.
+    /// Converts a number from an RPC. Versions that predate feature levels send 0, which means the first level.
     #[must_use]
     pub fn of(number: u32) -> Self {
         Self(number).max(Self::FIRST)
@@ -66,7 +66,7 @@ impl fmt::Display for Level {
 }
 
 impl Command {
-    /// The level from which on it may be proposed.
+    /// The lowest level at which the command may be proposed.
     #[must_use]
     pub fn level(&self) -> Level {
         match self {
@@ -98,26 +98,26 @@ impl Machine {
         self.level
     }
 
-    /// Refuses what not every member may know.
+    /// Rejects a command that needs a higher level than the cluster's.
     pub(crate) fn check_level(&self, command: &Command) -> Result<(), Refusal> {
         let needed = command.level();
         if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
     }
 
-    /// What a member knows; the first level where it has not said anything.
+    /// The level that a member supports; the first level if it has not reported one.
     fn known_by(&self, id: NodeId) -> Level {
         self.known.get(&id).copied().unwrap_or_default()
     }
 
-    /// The level that the cluster can be raised to, whose leader knows `known`: the highest that every member can follow,
-    /// those among them that are away or were never started.
+    /// The level that the cluster can be raised to, if any. `known` is the leader's own level. Every member must
+    /// support the result, including members that are down or have never started.
     #[must_use]
     pub fn next_level(&self, known: Level) -> Option<Level> {
         let all = self.catalog.members.keys().map(|id| self.known_by(*id)).min()?;
         Some(all.min(known)).filter(|next| *next > self.level)
     }
 
-    /// Whether a member's program has to be told to the others: it is not what they know of it.
+    /// Whether a member must report its level, because the recorded one differs from `knows`.
     #[must_use]
     pub fn is_news_of(&self, id: NodeId, knows: Level) -> bool {
         self.catalog.members.contains_key(&id) && self.known_by(id) != knows
@@ -198,3 +198,5 @@ mod tests {
         assert_eq!(refused, Refusal::LevelTooLow { needed: Level::FIRST, level: Level(0) });
     }
 }
+
+//~ KNOWN>LATEST known_by>level_of is_news_of>needs_level_report tell_level>record_level the_level_rises_when_every_member_can_follow>level_rises_when_every_member_supports_it what_not_every_member_knows_is_refused>command_above_the_cluster_level_is_rejected

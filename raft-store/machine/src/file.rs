@@ -1,10 +1,11 @@
-//! Sound files that were given to the cluster, as keys below `autoradio-files/`.
+//! Audio files uploaded to the cluster, stored as keys below `autoradio-files/`.
 //!
-//! They are ordinary keys, so every node has them, backups hold them and the quota counts them; and they stand beside `autoradio/`,
-//! so that who lists that is not shown megabytes of sound. A file's pieces are written first and its name last: it is there whole, or
-//! not at all.
+//! They are ordinary keys, so they are replicated, backed up and counted towards the quota. They are outside
+//! `autoradio/`, so that listing that prefix does not return megabytes of audio. A file's chunks are written first and
+//! its name last, so a file is either complete or absent.
 //!
-//! From [`crate::Level::THIRD`] on, the content of a piece leaves the key history as soon as the piece is deleted or overwritten.
+//! From [`crate::Level::THIRD`] on, a chunk's content is erased from the key history as soon as the chunk is deleted or
+//! overwritten.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,11 +25,11 @@ pub(crate) const NAMES: &str = "autoradio-files/names/";
 pub(crate) const RENDITIONS: &str = "autoradio-files/renditions/";
 pub(crate) const PIECES: &str = "autoradio-files/pieces/";
 
-/// The largest piece of a file: one entry of the log, which holds up no claim for long, also on a slow link.
+/// Maximum size of a chunk. Each chunk is one log entry, and must not delay claims for long, even on a slow link.
 pub const FILE_PIECE_BYTES: usize = 256 << 10;
 /// The largest file: an hour at 128 kbit/s.
 pub const FILE_BYTES_MAX: usize = 64 << 20;
-/// All files and what was made of them together: every snapshot and every backup holds all of them.
+/// Maximum total size of all files and their renditions. Every snapshot and backup contains all of them.
 pub const FILES_BYTES_MAX: usize = 256 << 20;
 const NAME_BYTES_MAX: usize = 128;
 
@@ -36,27 +37,27 @@ const NAME_BYTES_MAX: usize = 128;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileName(String);
 
-/// Names the pieces of one upload; chosen at random.
+/// A random id that identifies the chunks of one upload.
 pub type ContentId = u64;
 
-/// Where a file's bytes are.
+/// The location and size of a file's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredFile {
-    /// Its pieces.
+    /// The id of the file's chunks.
     #[serde(with = "crate::hex_serde")]
     pub content: ContentId,
-    /// Its length.
+    /// The file's length.
     pub bytes: usize,
 }
 
-/// A file in the format of one mount.
+/// A file transcoded to the format of one mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rendition {
-    /// What it was made of.
+    /// The original file.
     pub of: StoredFile,
-    /// What was made.
+    /// The transcoded file.
     pub file: StoredFile,
-    /// Its MIME type.
+    /// The MIME type of the transcoded file.
     pub content_type: String,
 }
 
@@ -65,7 +66,9 @@ impl FromStr for FileName {
 
     fn from_str(name: &str) -> Result<Self, String> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c.is_control() || "/,".contains(c)) {
-            return Err(format!("{name:?} is no file's name: give 1 to {NAME_BYTES_MAX} bytes without / and commas"));
+            return Err(format!(
+                "{name:?} is not a valid file name: use 1 to {NAME_BYTES_MAX} bytes without slashes or commas"
+            ));
         }
         Ok(Self(name.to_owned()))
     }
@@ -78,13 +81,13 @@ impl fmt::Display for FileName {
 }
 
 impl FileName {
-    /// What listeners are shown while it plays: the name without its ending.
+    /// The title that listeners see while the file plays: its name without the extension.
     #[must_use]
     pub fn title(&self) -> &str {
         self.0.rsplit_once('.').map_or(&self.0, |(stem, _)| stem)
     }
 
-    /// The key that it is kept under.
+    /// The file's key in the store.
     #[must_use]
     pub fn key(&self) -> Bytes {
         format!("{NAMES}{self}").into()
@@ -94,13 +97,13 @@ impl FileName {
         format!("{RENDITIONS}{self}{mount}").into()
     }
 
-    /// Gives this name to pieces that were written.
+    /// The command that gives this name to uploaded chunks.
     #[must_use]
     pub fn put(&self, file: StoredFile) -> Command {
         put(self.key(), values::json(&file))
     }
 
-    /// Makes pieces that were written this file's rendition for a mount.
+    /// The command that registers uploaded chunks as this file's rendition for a mount.
     #[must_use]
     pub fn put_rendition(&self, mount: &MountName, rendition: &Rendition) -> Command {
         put(self.rendition_key(mount), values::json(rendition))
@@ -120,12 +123,12 @@ fn pieces_of(content: ContentId) -> String {
     format!("{PIECES}{content:016x}/")
 }
 
-/// What follows all keys below a prefix that ends in a slash: `0` follows `/`.
+/// The range end for a prefix that ends in a slash. `0` is the byte after `/`.
 fn end_of(prefix: &str) -> String {
     format!("{}0", prefix.strip_suffix('/').unwrap_or(prefix))
 }
 
-/// Writes the piece of a file that begins at `offset_bytes`.
+/// The command that writes the chunk at `offset_bytes`.
 #[must_use]
 pub fn put_file_piece(content: ContentId, offset_bytes: usize, piece: Bytes) -> Command {
     put(format!("{}{offset_bytes:010}", pieces_of(content)).into(), piece)
@@ -137,7 +140,7 @@ fn delete_below(prefix: String) -> DeleteRequest {
 }
 
 impl Command {
-    /// Whether it carries file content, on any path of a transaction.
+    /// Whether the command carries file content, in any branch of a transaction.
     #[must_use]
     pub fn carries_file_content(&self) -> bool {
         fn in_txn(txn: &TxnRequest) -> bool {
@@ -185,7 +188,7 @@ impl Machine {
         serde_json::from_slice(self.store.get(key)?.value).ok()
     }
 
-    /// A file, if there is one of this name.
+    /// Looks up a file by name.
     #[must_use]
     pub fn file(&self, name: &FileName) -> Option<StoredFile> {
         self.json_at(&name.key())
@@ -201,23 +204,24 @@ impl Machine {
         self.below(NAMES).iter().filter_map(named).collect()
     }
 
-    /// What was made of a file for a mount; until another is made, that may be of an earlier file of this name.
+    /// A file's rendition for a mount. After the file is replaced, this may be the old file's rendition until a new one
+    /// is made.
     #[must_use]
     pub fn rendition(&self, name: &FileName, mount: &MountName) -> Option<Rendition> {
         self.json_at(&name.rendition_key(mount))
     }
 
-    /// A file's pieces, not read yet; `None` if some are missing.
+    /// A file's chunks, not loaded yet; `None` if any are missing.
     #[must_use]
     pub fn file_pieces(&self, file: StoredFile) -> Option<Vec<Value>> {
         let pieces: Vec<_> = self.below(&pieces_of(file.content)).iter().map(|pair| pair.whole_value.clone()).collect();
         (pieces.iter().map(Value::len).sum::<usize>() == file.bytes).then_some(pieces)
     }
 
-    /// Whether so many bytes more of files can be kept.
+    /// Checks that `more_bytes` of files fit within [`FILES_BYTES_MAX`].
     ///
     /// # Errors
-    /// That they cannot, and what to do.
+    /// A message that gives the limit, and how to free space.
     pub fn check_room_for_files(&self, more_bytes: usize) -> Result<(), String> {
         let kept: usize = self.below(PIECES).iter().map(|pair| pair.whole_value.len()).sum();
         if kept.saturating_add(more_bytes) <= FILES_BYTES_MAX {
@@ -229,7 +233,7 @@ impl Machine {
         ))
     }
 
-    /// The mounts that have this file for a fallback.
+    /// The mounts that use this file as a fallback.
     #[must_use]
     pub fn file_users(&self, name: &FileName) -> Vec<MountName> {
         let fallback = Fallback::File(name.clone());
@@ -237,7 +241,7 @@ impl Machine {
         users.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The mounts that have a file for a fallback, by the file's name.
+    /// For each file, the mounts that use it as a fallback.
     #[must_use]
     pub fn users_by_file(&self) -> BTreeMap<&FileName, Vec<&MountName>> {
         let mut users: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -249,8 +253,8 @@ impl Machine {
         users
     }
 
-    /// What deletes renditions that no mount wants and pieces that belong to nothing, each with the number of its keys: that of an
-    /// upload which is under way grows.
+    /// Returns delete requests for unused renditions and orphaned chunks, each with its key count. The count of an
+    /// upload in progress keeps growing.
     #[must_use]
     pub fn unused_files(&self) -> Vec<(DeleteRequest, usize)> {
         let (renditions, contents) = self.used_files();
@@ -265,7 +269,8 @@ impl Machine {
         unused
     }
 
-    /// What deletes the leftovers of a file that was just deleted or replaced: its pieces, and its renditions that no mount uses.
+    /// Returns delete requests for a file that was just deleted or replaced: its chunks, and its renditions that no
+    /// mount uses.
     /// Unlike [`Machine::unused_files`], this never includes an upload in progress.
     #[must_use]
     pub fn leftovers_of(&self, name: &FileName, old: StoredFile) -> Vec<DeleteRequest> {
@@ -278,7 +283,7 @@ impl Machine {
         unwanted.iter().map(|pair| delete_key(pair.key)).chain(pieces).collect()
     }
 
-    /// The keys of the renditions that mounts use, and the prefixes of the pieces of those renditions and of all files.
+    /// The keys of the renditions in use, and the chunk prefixes of those renditions and of all files.
     fn used_files(&self) -> (BTreeSet<Bytes>, BTreeSet<String>) {
         let (users, mut renditions, mut contents) = (self.users_by_file(), BTreeSet::new(), BTreeSet::new());
         for (name, file) in self.files() {
@@ -296,7 +301,7 @@ fn delete_key(key: &Bytes) -> DeleteRequest {
     DeleteRequest { key: key.clone(), ..DeleteRequest::default() }
 }
 
-/// The prefix that a piece shares with the other pieces of its upload.
+/// The prefix that a chunk shares with the other chunks of its upload.
 fn upload_of(key: &[u8]) -> Option<String> {
     let (id, _) = std::str::from_utf8(key).ok()?.strip_prefix(PIECES)?.split_once('/')?;
     Some(format!("{PIECES}{id}/"))
@@ -338,3 +343,5 @@ mod tests {
         assert_eq!(machine.files(), [(name, file)]);
     }
 }
+
+//~ PIECES>CHUNKS FILE_PIECE_BYTES>FILE_CHUNK_BYTES is_file_piece>is_file_chunk pieces_of>chunk_prefix put_file_piece>put_file_chunk file_pieces>file_chunks piece>chunk pieces>chunks kept>used_bytes a_file_is_whole_or_not_there_and_what_belongs_to_nothing_goes>files_are_complete_or_absent_and_orphans_are_swept broken_off>interrupted

@@ -2,7 +2,7 @@
 //! result of committed entries.
 //!
 //! The other differences are single branches on [`Rules::FirstRelease`](crate::Rules::FirstRelease):
-//! - a range that starts before `autoradio/` includes the cluster's own keys, in permissions too;
+//! - a range that starts before `autoradio/` includes the internal keys, in permissions too;
 //! - there are no limits on the cost of a command, leases, alarms, a user's roles or the size of permissions;
 //! - a member's JSON has its fields in declaration order;
 //! - a mount that ends with a lease leaves its origin key behind;
@@ -20,7 +20,7 @@ use crate::{
     span::Span,
 };
 
-/// Operations on any one path through nested transactions.
+/// Maximum number of operations on any one path through nested transactions.
 const OPS_MAX: usize = 128;
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
@@ -54,7 +54,7 @@ impl Machine {
     }
 }
 
-/// Splits a span where the cluster's own keys begin. A span that starts at an own key includes them.
+/// Splits a span where the internal keys begin, because only a span that starts at an internal key includes them.
 pub(crate) fn split_at_own_keys(span: Span<'_>) -> (Span<'_>, Option<Span<'_>>) {
     let own = schema::ROOT.as_bytes();
     if span.start < own && (span.end == [0] || span.end > own) {
@@ -156,3 +156,5 @@ struct Origin {
     #[serde(default, rename = "ice")]
     _ice: BTreeMap<String, String>,
 }
+
+//~ split_at_own_keys>split_at_internal_keys

@@ -1,4 +1,5 @@
-//! The state in two parts, for files of etcd's form: every version of every key, which etcd has as well, and the rest.
+//! Converts the state to and from etcd's database layout, in two parts: all key versions, which etcd also stores, and
+//! the rest.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -11,14 +12,14 @@ use crate::{
     mvcc::{Mvcc, Version},
 };
 
-/// A version of a key as it is kept.
+/// One stored version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Whether it was put or deleted.
+    /// Whether the key was put or deleted.
     pub kind: EventKind,
-    /// Its place among the changes of its revision.
+    /// The index of this change within its revision.
     pub sub: u32,
-    /// The pair; of one that was deleted, key and mod revision.
+    /// The key-value pair. For a delete, only the key and the mod revision are set.
     pub kv: KeyValue,
 }
 
@@ -27,7 +28,7 @@ pub struct Record {
 pub struct StoredRecord {
     /// The record, with an empty value.
     pub record: Record,
-    /// Its value.
+    /// The record's value, which may be on disk.
     pub value: Value,
 }
 
@@ -43,7 +44,7 @@ impl StoredRecord {
     }
 }
 
-/// What there is of a real etcd that means something here.
+/// The data that can be imported from an etcd database.
 #[derive(Clone, Debug, Default)]
 pub struct Foreign {
     /// All versions of all keys.
@@ -63,7 +64,7 @@ pub struct Foreign {
 }
 
 impl Machine {
-    /// All versions that are kept, in the order in which they were written.
+    /// All stored versions, in the order in which they were written.
     #[must_use]
     pub fn records(&self) -> Vec<StoredRecord> {
         let mut records = Vec::new();
@@ -102,7 +103,7 @@ impl Machine {
         Ok(Self { auth: rest.auth, audit: rest.audit, level: rest.level, known: rest.known, ..machine })
     }
 
-    /// What a real etcd had, as the state of no cluster yet; see [`Machine::reborn`].
+    /// Imports etcd's data. The result belongs to no cluster until [`Machine::into_new_cluster`] is called.
     #[must_use]
     pub fn from_etcd(foreign: Foreign) -> Self {
         let newest = foreign.records.iter().map(|record| record.kv.mod_revision).max().unwrap_or(0);
@@ -130,7 +131,7 @@ fn place(record: &Record) -> (Revision, u32) {
     (record.kv.mod_revision, record.sub)
 }
 
-/// Versions by key, one for each revision: the last one counts.
+/// Groups versions by key. If a revision changed a key more than once, the last change wins.
 fn by_key(mut records: Vec<Record>) -> BTreeMap<Bytes, Vec<Version>> {
     records.sort_by_key(place);
     let mut keys: BTreeMap<Bytes, Vec<Version>> = BTreeMap::new();
@@ -143,3 +144,5 @@ fn by_key(mut records: Vec<Record>) -> BTreeMap<Bytes, Vec<Version>> {
     }
     keys
 }
+
+//~ Foreign>EtcdState foreign>etcd place>write_order

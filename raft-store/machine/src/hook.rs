@@ -1,58 +1,58 @@
-//! Hooks: URLs that are told of events. All are kept under one key, which earlier versions take for a setting of a later one.
+//! Webhooks. All are stored under one key, which earlier versions treat as an unknown setting.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The key. Its value is a list, of which the audit log tells only the length: a hook's path may be a secret.
+/// The key of the webhook list. The audit log shows only the value's length, because a webhook's path may be secret.
 pub const HOOKS_KEY: &str = "autoradio/cluster/hooks";
 
-/// Each has queues and connections on every node.
+/// Each webhook needs queues and connections on every node.
 const HOOKS_MAX: usize = 32;
-/// What servers take in a request line.
+/// The length that servers commonly accept in a request line.
 const URL_BYTES_MAX: usize = 2_048;
 
-/// What a hook can be told of.
+/// The kinds of event that a webhook can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topic {
     /// An encoder, a relay or a transcoder went on air.
     SourceUp,
-    /// It went off air.
+    /// A source went off air.
     SourceDown,
-    /// A mount has another title.
+    /// A mount's title changed.
     Title,
-    /// A listener came.
+    /// A listener connected.
     ListenerIn,
-    /// A listener went.
+    /// A listener disconnected.
     ListenerOut,
-    /// A node does not answer any more.
+    /// A node became unreachable.
     NodeDown,
-    /// It answers again.
+    /// A node became reachable again.
     NodeUp,
 }
 
-/// A URL that is told of one kind of event.
+/// A webhook: a URL that is notified of one kind of event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hook {
-    /// What people name it by.
+    /// The id by which users refer to the webhook.
     pub id: u64,
-    /// What it is told of.
+    /// The kind of event to send.
     pub event: Topic,
-    /// Where the POST goes.
+    /// The URL that receives the POST requests.
     pub url: String,
 }
 
 impl Hook {
-    /// A list, as it is stored.
+    /// Serializes a list of webhooks for the store.
     #[must_use]
     pub fn list_to_json(hooks: &[Self]) -> Bytes {
-        serde_json::to_vec(hooks).expect("it is plain data").into()
+        serde_json::to_vec(hooks).expect("webhooks always serialize").into()
     }
 
-    /// Reads and checks a list.
+    /// Parses and validates a list of webhooks.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The JSON is invalid, there are too many webhooks, or a URL is invalid.
     pub fn list_from_json(value: &[u8]) -> Result<Vec<Self>, String> {
         let hooks: Vec<Self> = serde_json::from_slice(value).map_err(|error| error.to_string())?;
         if hooks.len() > HOOKS_MAX {
@@ -60,7 +60,9 @@ impl Hook {
         }
         let is_http = |url: &str| url.starts_with("http://") || url.starts_with("https://");
         if hooks.iter().any(|hook| !is_http(&hook.url) || hook.url.len() > URL_BYTES_MAX) {
-            return Err(format!("a hook's URL begins with http:// or https://, and has at most {URL_BYTES_MAX} bytes"));
+            return Err(format!(
+                "a hook's URL must start with http:// or https:// and be at most {URL_BYTES_MAX} bytes long"
+            ));
         }
         Ok(hooks)
     }

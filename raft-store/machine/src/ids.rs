@@ -1,22 +1,22 @@
-//! Numbers that name things in the cluster.
+//! Identifier types.
 
-/// A node's number, 64 random-looking bits, never reused (a function of cluster id and log index).
-/// Shown to people as 16 hex digits, as etcd does.
+/// A node's id: 64 pseudo-random bits, derived from the cluster id and the log index, and never reused. It is displayed
+/// in hex, as in etcd.
 pub type NodeId = u64;
 
-/// The number of a cluster; fixed for its life. Shown as 16 hex digits.
+/// A cluster's id, which never changes. It is displayed in hex.
 pub type ClusterId = u64;
 
 /// etcd's store revision: 1 for an empty store, one more for each change that took effect.
 pub type Revision = i64;
 
-/// A lease's number, as in etcd: positive.
+/// A lease's id. It is positive, as in etcd.
 pub type LeaseId = i64;
 
 /// The index of an entry in the replicated log.
 pub type LogIndex = u64;
 
-/// Shows a node or cluster id as people see it: lower-case hex without padding, as etcdctl prints it.
+/// Formats a node or cluster id as etcdctl does: lower-case hex without padding.
 #[must_use]
 pub fn hex_id(id: u64) -> String {
     format!("{id:x}")

@@ -1,4 +1,4 @@
-//! Who sees to a transcoding mount: a lease for each, kept under `autoradio/jobs/transcode/PATH`.
+//! Transcoding claims. A leased key, `autoradio/jobs/transcode/PATH`, records which node transcodes each mount.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,34 +7,34 @@ use crate::{
     DeleteRequest, KeyValue, LeaseId, MountName, NodeId, Op, PutRequest, Revision, TxnRequest, origin::unchanged,
 };
 
-/// Keys of these leases are this and the mount's name: `autoradio/jobs/transcode/live.mp3`.
+/// A transcoding claim's key is this prefix plus the mount's path: `autoradio/jobs/transcode/live.mp3`.
 pub const TRANSCODERS_PREFIX: &str = "autoradio/jobs/transcode";
 
-/// The TXT records of `_acme-challenge`, one a line, while the leader orders a certificate.
+/// Holds the TXT records of `_acme-challenge`, one per line, while the leader orders a certificate.
 pub const ACME_CHALLENGE_KEY: &str = "autoradio/jobs/acme/challenge";
 
-/// The node whose transcoder makes a mount, as it is stored.
+/// The stored value of a transcoding claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcoder {
     /// The node, hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub node: NodeId,
-    /// Its name, for who watches the key.
+    /// The node's name, for clients that watch the key.
     #[serde(default)]
     pub name: String,
 }
 
-/// A mount that some node's transcoder makes.
+/// A transcoding claim in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transcoding {
-    /// The node.
+    /// The node that runs the transcoder.
     pub node: NodeId,
-    /// The fencing number: mod revision of the key. Mounts that one process makes have the same.
+    /// The fencing number, which is the key's mod revision. Mounts produced by one process share it.
     pub revision: Revision,
 }
 
 impl Transcoding {
-    /// As a key says it; `None` for what somebody else wrote there.
+    /// Parses a claim. Returns `None` if the key holds anything else.
     pub(crate) fn of(kv: &KeyValue) -> Option<Self> {
         let transcoder: Transcoder = serde_json::from_slice(&kv.value).ok()?;
         Some(Self { node: transcoder.node, revision: kv.mod_revision })
@@ -45,8 +45,8 @@ fn key(mount: &MountName) -> Bytes {
     Bytes::from(format!("{TRANSCODERS_PREFIX}{mount}"))
 }
 
-/// Claims these mounts for a node's transcoder, all or none: if their keys still have the revisions that the claimant saw (0: no
-/// claim).
+/// A transaction that claims all of these mounts for a transcoder, or none. It succeeds only if each key still has the
+/// given revision (0 for no claim).
 #[must_use]
 pub fn claim_transcoding<'a>(
     mounts: impl IntoIterator<Item = (&'a MountName, Revision)>,
@@ -63,7 +63,7 @@ pub fn claim_transcoding<'a>(
     txn
 }
 
-/// Gives claims back, all or none: if they are still the ones of this revision.
+/// A transaction that releases all of these claims, or none. It succeeds only if they still have this revision.
 #[must_use]
 pub fn release_transcoding<'a>(mounts: impl IntoIterator<Item = &'a MountName>, revision: Revision) -> TxnRequest {
     let mut txn = TxnRequest { compare: Vec::new(), success: Vec::new(), failure: Vec::new() };

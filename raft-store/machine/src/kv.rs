@@ -18,7 +18,7 @@ pub struct KeyValue {
     pub mod_revision: Revision,
     /// 1 at creation, one more for each put since; 0 in delete events.
     pub version: i64,
-    /// The lease the key hangs on; 0 for none.
+    /// The lease that the key is attached to; 0 for none.
     pub lease: LeaseId,
 }
 
@@ -38,6 +38,6 @@ pub struct Event {
     pub kind: EventKind,
     /// The pair after the change; for a delete only `key` and `mod_revision` are set.
     pub kv: KeyValue,
-    /// The pair before the change, where there was one.
+    /// The pair before the change, if the key existed.
     pub prev_kv: Option<KeyValue>,
 }

@@ -1,60 +1,61 @@
-//! How listeners are spread over the nodes, as it is written: `listeners_available,listeners_score,weighted`.
+//! Parses the load balancing policy, such as `listeners_available,listeners_score,weighted`.
 
 use std::{fmt, str::FromStr};
 
-/// Gives each node a score from 0 (not this one) to 100.
+/// Gives each node a score from 0 (excluded) to 100.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Filter {
-    /// Nodes that may have more listeners, all alike.
+    /// Excludes nodes that have reached their listener limit.
     ListenersAvailable,
-    /// By the share of listeners that are still free.
+    /// Scores by the share of listener slots that is free.
     ListenersScore,
-    /// Nodes that have bandwidth left, all alike.
+    /// Excludes nodes that have no bandwidth left.
     BandwidthAvailable,
-    /// By the share of bandwidth that is still free.
+    /// Scores by the share of bandwidth that is free.
     BandwidthScore,
 }
 
-/// How the scores decide.
+/// How a node is chosen from the scores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
-    /// By lot, all alike.
+    /// At random, with equal probability.
     Random,
-    /// By lot, in proportion to the scores.
+    /// At random, in proportion to the scores.
     Weighted,
     /// The highest score first.
     Best,
-    /// Of two by lot the one with the higher score: spreads better than lots alone, and does not send everybody to one.
+    /// The better of two random nodes. This balances better than a random choice, without sending all listeners to one
+    /// node.
     Least,
 }
 
-/// How listeners are spread: filters, whose scores are multiplied, and a policy.
+/// A load balancing policy: filters, whose scores are multiplied, and a selection rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LbPolicy {
     /// The filters in order.
     pub filters: Vec<Filter>,
-    /// The policy.
+    /// The selection rule.
     pub policy: Policy,
 }
 
-/// What is wrong with a policy.
+/// An error in a load balancing policy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LbPolicyError {
-    /// Nothing there.
+    /// The text is empty.
     #[error("the load balancing policy is empty; try `{DEFAULT_LB_POLICY}`")]
     Empty,
-    /// A word that is not known.
-    #[error("`{0}` is no filter ({FILTER_NAMES}) and no policy ({POLICY_NAMES})")]
+    /// A word is neither a filter nor a policy.
+    #[error("`{0}` is neither a filter ({FILTER_NAMES}) nor a policy ({POLICY_NAMES})")]
     Unknown(String),
-    /// No policy at the end.
+    /// The list does not end in a policy.
     #[error("`{0}` is a filter, but the list must end in a policy ({POLICY_NAMES})")]
     NoPolicy(String),
-    /// A policy in the middle.
-    #[error("`{0}` is a policy and must stand last; before it only filters ({FILTER_NAMES})")]
+    /// A policy appears before the end of the list.
+    #[error("`{0}` is a policy and must come last; only filters may precede it ({FILTER_NAMES})")]
     PolicyNotLast(String),
 }
 
-/// The policy unless another is set.
+/// The default load balancing policy.
 pub const DEFAULT_LB_POLICY: &str = "listeners_available,bandwidth_available,listeners_score,bandwidth_score,weighted";
 const FILTER_NAMES: &str = "listeners_available, listeners_score, bandwidth_available, bandwidth_score";
 const POLICY_NAMES: &str = "random, weighted, best, least";
@@ -151,10 +152,12 @@ mod tests {
         the load balancing policy is empty; try `listeners_available,bandwidth_available,listeners_score,bandwidth_score,weighted`
         the load balancing policy is empty; try `listeners_available,bandwidth_available,listeners_score,bandwidth_score,weighted`
         `listeners_score` is a filter, but the list must end in a policy (random, weighted, best, least)
-        `random` is a policy and must stand last; before it only filters (listeners_available, listeners_score, bandwidth_available, bandwidth_score)
-        `fastest` is no filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) and no policy (random, weighted, best, least)
-        `x` is no filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) and no policy (random, weighted, best, least)
-        `random` is a policy and must stand last; before it only filters (listeners_available, listeners_score, bandwidth_available, bandwidth_score)
+        `random` is a policy and must come last; only filters may precede it (listeners_available, listeners_score, bandwidth_available, bandwidth_score)
+        `fastest` is neither a filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) nor a policy (random, weighted, best, least)
+        `x` is neither a filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) nor a policy (random, weighted, best, least)
+        `random` is a policy and must come last; only filters may precede it (listeners_available, listeners_score, bandwidth_available, bandwidth_score)
         "##);
     }
 }
+
+//~ what_is_wrong_is_said>errors_name_the_invalid_word

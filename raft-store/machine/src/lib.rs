@@ -1,6 +1,11 @@
-//! The replicated state machine: etcd's MVCC with mounts, members and origins as keys in it.
+//! The replicated state machine: an etcd-compatible MVCC store that also holds the cluster's mounts, members and
+//! claims.
 //!
-//! Pure: no clock, no randomness, no IO, no map order, no floats (ARCHITECTURE §5.6).
+//! Read [`Machine`] and [`Command`] first, then [`Catalog`], the typed view of the internal keys below `autoradio/`.
+//! Read [`Level`] before changing what [`Machine::apply`] does.
+//!
+//! The crate is deterministic: it uses no clock, randomness, IO, hash map order or floats. See invariant 6
+//! (`docs/architecture.md`).
 
 mod alarm;
 mod audit;

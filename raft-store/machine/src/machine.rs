@@ -1,4 +1,4 @@
-//! The replicated state and its only way to change: [`Machine::apply`].
+//! The replicated state, and [`Machine::apply`], through which commands change it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -20,26 +20,27 @@ use crate::{
     txn, values,
 };
 
-/// etcd: ceil of 3/2 election ticks of a second; shorter leases are raised to it.
+/// Shorter TTLs are raised to this. etcd's minimum is 1.5 election timeouts of one second, rounded up.
 pub(crate) const LEASE_TTL_MIN_S: i64 = 2;
 /// etcd's `lease.MaxLeaseTTL`.
 pub(crate) const LEASE_TTL_MAX_S: i64 = 9_000_000_000;
 
-/// Leases of clients: every member goes through all of them four times a second, and they may last for centuries.
+/// Maximum number of client leases. Every member scans all leases four times a second, and a lease may last for
+/// centuries.
 pub(crate) const LEASES_MAX: usize = 100_000;
 
-/// Learners by the administrator's wish at a time, as in etcd.
+/// Maximum number of members added explicitly as learners, as in etcd.
 const LEARNERS_MAX: usize = 1;
 
-/// The whole replicated state. Deterministic: the same commands give the same state and answers everywhere.
+/// The whole replicated state. The same commands give the same state and responses on every node.
 ///
-/// A copy costs next to nothing, and shares what does not change: who reads one holds up nobody.
+/// Clones are cheap and share structure, so a reader with its own clone never blocks a writer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Machine {
     pub(crate) store: Mvcc,
     pub(crate) cluster_id: Option<ClusterId>,
     pub(crate) leases: OrdMap<LeaseId, Lease>,
-    /// Ids of removed members, which are never given again and never let in.
+    /// The ids of removed members. They are never reused or readmitted.
     pub(crate) removed: OrdSet<NodeId>,
     pub(crate) catalog: Catalog,
     pub(crate) alarms: BTreeSet<Alarm>,
@@ -47,7 +48,7 @@ pub struct Machine {
     pub(crate) auth: Auth,
     pub(crate) audit: Audit,
     pub(crate) level: Level,
-    /// What each member says that it knows.
+    /// The feature level that each member has reported.
     pub(crate) known: OrdMap<NodeId, Level>,
     /// The rules for the command that is being applied; the default between commands.
     pub(crate) rules: Rules,
@@ -59,10 +60,10 @@ pub(crate) struct Lease {
     pub(crate) keys: OrdSet<Bytes>,
 }
 
-/// A lease as the machine knows it; who counts its time is the leader.
+/// A lease's replicated state. The leader tracks its expiry separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseInfo {
-    /// Its id.
+    /// The lease id.
     pub id: LeaseId,
     /// The time to live granted, in seconds.
     pub ttl_s: i64,
@@ -89,7 +90,7 @@ impl Machine {
         Applied { result, revision: self.store.current(), events }
     }
 
-    /// [`Machine::apply`] by the rules that the entry names.
+    /// Like [`Machine::apply`], under the rules recorded in the entry.
     pub fn apply_by(&mut self, rules: Rules, index: LogIndex, command: &Command) -> Applied {
         let adjusted = if rules == Rules::FirstRelease { self.with_monotonic_audit_time(command) } else { None };
         (self.rules, self.auth.rules) = (rules, rules);
@@ -99,7 +100,7 @@ impl Machine {
     }
 
     fn carry_out(&mut self, index: LogIndex, command: &Command) -> Outcome {
-        // Who may not is told so first.
+        // For `As`, alarms are checked on the inner command, so that a permission error takes precedence.
         if !matches!(command, Command::As(_)) {
             self.check_alarms(command)?;
         }
@@ -138,7 +139,7 @@ impl Machine {
         }
     }
 
-    /// Makes what was written count: events, keys of leases, catalog.
+    /// Commits the pending writes, updates the leases' keys and the catalog, and returns the events.
     pub(crate) fn commit(&mut self) -> Vec<Event> {
         if self.level >= Level::THIRD {
             self.store.erase_replaced_content();
@@ -169,7 +170,7 @@ impl Machine {
         let lease = before.filter(|_| request.ignore_lease).map_or(request.lease, |pair| pair.version.lease);
         if lease != 0 {
             let keys = &self.leases.get(&lease).ok_or(Refusal::LeaseNotFound)?.keys;
-            // It has to end in one go.
+            // Revoking a lease deletes all its keys in one command, so they must fit one command's budget.
             if self.rules.has_limits() && keys.len() >= KEYS_MAX && !keys.contains(&request.key) {
                 return Err(Refusal::LeaseFull);
             }
@@ -205,13 +206,13 @@ impl Machine {
             }
             gone.push(pair.key.clone());
         }
-        // What hangs on a deleted mount goes with it, in the same revision.
+        // A deleted mount's claim is deleted in the same revision.
         let with = schema::check_delete(&gone)?;
         gone.iter().chain(&with).for_each(|key| self.store.delete(key));
         Ok(Response::Delete { deleted: i64::try_from(gone.len()).unwrap_or(i64::MAX), prev_kvs })
     }
 
-    /// Which branch each transaction takes, outermost first: all are decided before anything is written.
+    /// Selects the branch of each transaction, outermost first. All branches are selected before anything is written.
     pub(crate) fn paths(&self, request: &TxnRequest, budget: &mut Budget) -> Result<Vec<bool>, Refusal> {
         let mut paths = Vec::new();
         let mut left = vec![request];
@@ -227,7 +228,7 @@ impl Machine {
         Ok(paths)
     }
 
-    /// Refuses ranges at revisions that cannot be read, before anything is written.
+    /// Rejects ranges at unreadable revisions, before anything is written.
     pub(crate) fn check_ranges(
         &self,
         request: &TxnRequest,
@@ -322,7 +323,7 @@ impl Machine {
     pub(crate) fn insert_member(&mut self, index: LogIndex, request: &MemberAdd) -> Result<Member, Refusal> {
         let others = member::all(&self.store);
         let mut id = member::new_id(self.cluster_id.unwrap_or_default(), index, &request.peer_urls);
-        // Commands that share an entry share its index: a member added, removed and added anew is another.
+        // Commands in one entry share its index, but a member that is removed and added again needs a new id.
         while self.removed.contains(&id) || others.iter().any(|other| other.id == id) {
             id = id.wrapping_add(1).max(1);
         }
@@ -357,7 +358,7 @@ impl Machine {
         Ok(Response::Member(after))
     }
 
-    /// Writes what changed of a member; what a later version has added to it stays.
+    /// Writes a member's changed fields, and keeps fields that a later version has added.
     pub(crate) fn write_member(&mut self, before: &Member, after: &Member) {
         if after == before {
             return;
@@ -388,7 +389,7 @@ impl Machine {
             return Err(Refusal::NotEnoughStarted);
         }
         self.store.delete(&member.key());
-        // Its source leases end with it: nobody else would give them back.
+        // Delete the member's claims, because no other node would release them.
         let held = self.catalog.origins.iter().filter(|(_, claim)| claim.origin.node == id);
         let keys = match self.rules {
             Rules::OfLevel => held.map(|(mount, _)| crate::origin_key(mount)).collect(),
@@ -404,8 +405,8 @@ impl Machine {
 }
 
 impl Command {
-    /// Refuses what makes no sense whatever the state is: as in etcd, before it is asked whether it is permitted. Takes no
-    /// longer than reading the command does.
+    /// Rejects a command that is invalid in any state. As in etcd, this precedes the permission check. It takes time
+    /// linear in the command's size.
     ///
     /// # Errors
     /// [`Refusal`].
@@ -418,7 +419,7 @@ impl Command {
             Self::Put(request) => txn::check_put(request),
             Self::Delete(request) if request.key.is_empty() => Err(Refusal::EmptyKey),
             Self::Txn(request) => request.check_by(rules),
-            // One who asks in another's name.
+            // A nested `As` would let a caller impersonate another.
             Self::As(_) => Err(AuthRefusal::Denied.into()),
             _ => Ok(()),
         }
@@ -428,3 +429,5 @@ impl Command {
 pub(crate) fn branch(txn: &TxnRequest, succeeded: bool) -> &[Op] {
     if succeeded { &txn.success } else { &txn.failure }
 }
+
+//~ known>member_levels carry_out>execute apply_by>apply_with_rules check_by>check_with_rules paths#4>select_branches asked>attributed gone>deleted_keys with>dependents place>position turn>attempt

@@ -1,4 +1,4 @@
-//! Members of the cluster, kept under `autoradio/members/NAME`.
+//! Cluster members, stored under `autoradio/members/NAME`.
 
 use std::net::IpAddr;
 
@@ -9,20 +9,20 @@ use sha2::{Digest, Sha256};
 
 use crate::{ClusterId, LogIndex, NodeId, Refusal, mvcc::Mvcc, span::Span};
 
-/// One member. Whether it votes is Raft's business and not written here.
+/// A cluster member. Whether it votes is recorded by Raft, not here.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its id, hex in JSON.
+    /// The node id, hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub id: NodeId,
-    /// Its name; empty until it has started, if it was announced without one.
+    /// The node name. A member that was added without one has none until it starts.
     pub name: String,
-    /// Where its peers reach it (`http://host:2380`).
+    /// The URLs at which other nodes reach the member (`http://host:2380`).
     pub peer_urls: Vec<String>,
-    /// Where etcd's clients reach it; empty until it has started.
+    /// The URLs at which etcd clients reach the member; empty until it has started.
     #[serde(default)]
     pub client_urls: Vec<String>,
-    /// What it offers to the public.
+    /// The member's public addresses and capacity.
     #[serde(default)]
     pub public: PublicFace,
     /// Whether new listeners and sources are to be sent elsewhere.
@@ -33,45 +33,45 @@ pub struct Member {
     pub learner: bool,
 }
 
-/// What a member offers to the public, and how much of it.
+/// A member's public addresses, ports and capacity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublicFace {
-    /// Addresses that DNS gives for it.
+    /// The addresses that DNS returns for the member.
     pub ips: Vec<IpAddr>,
-    /// The port of its HTTP front.
+    /// The port of the HTTP server.
     pub http_port: u16,
-    /// The port of its Icecast; 0 where there is none.
+    /// The port of the local Icecast; 0 if there is none.
     pub icecast_port: u16,
-    /// At most so many listeners; 0 for no bound.
+    /// Maximum number of listeners; 0 for no limit.
     pub max_clients: u32,
-    /// Its bandwidth in Mbit/s; 0 for unknown.
+    /// The bandwidth in Mbit/s; 0 if unknown.
     pub bwlimit_mbit_per_s: u32,
     /// The program's version.
     pub version: String,
 }
 
-/// Keys of members are this and the member's name (its id in hex while it has none).
+/// A member's key is this prefix plus its name, or its id in hex while it has no name.
 pub const MEMBERS_PREFIX: &str = "autoradio/members/";
 
-/// A name goes into DNS as a label.
+/// A name is used as a DNS label.
 const NAME_BYTES_MAX: usize = 63;
 const URLS_MAX: usize = 8;
 const URL_BYTES_MAX: usize = 255;
 
 impl Member {
-    /// The key that the member is kept under.
+    /// The member's key in the store.
     #[must_use]
     pub fn key(&self) -> Bytes {
         Bytes::from(format!("{MEMBERS_PREFIX}{}", self.label()))
     }
 
-    /// Whether it has ever started.
+    /// Whether the member has ever started.
     #[must_use]
     pub fn started(&self) -> bool {
         !self.client_urls.is_empty()
     }
 
-    /// What people know it by: its name, or its id while it has none.
+    /// The member's name, or its id while it has no name.
     pub(crate) fn label(&self) -> String {
         if self.name.is_empty() { crate::hex_id(self.id) } else { self.name.clone() }
     }
@@ -110,7 +110,7 @@ pub(crate) fn new_id(cluster: ClusterId, index: LogIndex, peer_urls: &[String]) 
     u64::from_be_bytes(*first).max(1)
 }
 
-/// Checks what a member says of itself against the others.
+/// Validates a member's name and URLs, and checks that no other member uses them.
 pub(crate) fn check(member: &Member, others: &[Member]) -> Result<(), Refusal> {
     if member.peer_urls.is_empty() || member.peer_urls.len() > URLS_MAX || !member.peer_urls.iter().all(|u| url_ok(u)) {
         return Err(Refusal::BadPeerUrls);
@@ -134,10 +134,12 @@ pub(crate) fn check(member: &Member, others: &[Member]) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// `http://` or `https://` with a host and a port, and nothing behind.
+/// Whether the URL is `http://` or `https://` with a host and a port, and no path.
 fn url_ok(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     let Some((host, port)) = rest.and_then(|r| r.rsplit_once(':')) else { return false };
     let fit = |c: char| c.is_ascii_alphanumeric() || "-_.:[]".contains(c);
     url.len() <= URL_BYTES_MAX && !host.is_empty() && host.chars().all(fit) && port.parse::<u16>().is_ok()
 }
+
+//~ fit>is_host_char

@@ -164,3 +164,5 @@ impl Machine {
         })
     }
 }
+
+//~ Reach>GuardedSettings RelayReach>GuardedRelay TranscodeReach>GuardedTranscode

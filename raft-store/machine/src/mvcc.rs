@@ -1,11 +1,10 @@
-//! etcd's multi-version store: every key's versions, and what changed at each revision.
+//! The multi-version store, as in etcd: the versions of every key, and the keys changed at each revision.
 //!
-//! Writes go in under the next revision and count only when [`Mvcc::commit`] is called; [`Mvcc::rollback`] takes them
-//! back. Between the two, reads at the newest revision see them, as operations of one transaction see each other's.
+//! Writes are pending under the next revision until [`Mvcc::commit`] or [`Mvcc::rollback`] is called. Reads at the
+//! newest revision see pending writes, so the operations of a transaction see each other's effects.
 //!
-//! Its maps share what they have in common with their copies, so that a copy costs nothing, and who reads one holds up
-//! nobody. A key's newest version stands apart from those before it, and keys that were deleted from those that there are: what
-//! is read most does not grow with history.
+//! The maps are persistent, so cloning is free and a reader never blocks a writer. Live keys, tombstones and older
+//! versions are in separate maps, so that reads of current values do not slow down as history grows.
 
 mod file_content;
 mod version;
@@ -24,7 +23,8 @@ use crate::{
 /// The revision of an empty store, as in etcd.
 const FIRST_REVISION: Revision = 1;
 
-/// Changes that one compaction goes through, of whole revisions: some ten milliseconds' work, on all nodes at once.
+/// Changes per compaction command, rounded up to whole revisions. All nodes spend tens of milliseconds on it at the
+/// same time.
 const COMPACTED_AT_ONCE: usize = 10_000;
 
 /// Bytes of file content that count as one change in a window of history, so that a window reads about a megabyte at most.
@@ -33,22 +33,23 @@ const CONTENT_BYTES_PER_CHANGE: usize = 100;
 /// All keys with all versions that are not compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Mvcc {
-    /// The newest version of each key that there is.
+    /// The newest version of each existing key.
     live: OrdMap<Bytes, Version>,
-    /// The tombstones of those that were deleted, until they are compacted. A queue may leave a million in a day.
+    /// The tombstones of deleted keys, until they are compacted. A queue workload may leave a million per day.
     gone: OrdMap<Bytes, Version>,
-    /// Those before it, by key and mod revision.
+    /// All earlier versions, by key and mod revision.
     older: OrdMap<(Bytes, Revision), Version>,
     /// Keys changed at each revision from the compacted one on, in order.
     changes: OrdMap<Revision, Arc<[Bytes]>>,
     current: Revision,
     /// -1 until the first compaction, so that `Compact(0)` works once, as in etcd.
     compacted: Revision,
-    /// What all versions count, pending ones included, and what the newest pairs do.
+    /// The quota size of all versions, including pending ones.
     bytes: u64,
+    /// The quota size of the newest versions of existing keys.
     live_bytes: u64,
     pending: Vec<Bytes>,
-    /// Where each key is in `pending`: a delete of all keys must not take the square of their number.
+    /// The index of each key in `pending`. Without it, deleting many keys would take quadratic time.
     places: BTreeMap<Bytes, u32>,
 }
 
@@ -72,7 +73,7 @@ impl Default for Mvcc {
 /// A key with its newest version.
 type Newest<'a> = (&'a Bytes, &'a Version);
 
-/// Those of two maps by key; no key is in both.
+/// Merges two iterators that are sorted by key and have no key in common.
 fn merged<'a>(
     live: impl Iterator<Item = Newest<'a>>,
     gone: impl Iterator<Item = Newest<'a>>,
@@ -86,7 +87,7 @@ fn merged<'a>(
 }
 
 impl Mvcc {
-    /// From the versions of each key, oldest first.
+    /// Builds a store from the versions of each key, oldest first.
     pub(crate) fn from_parts(keys: BTreeMap<Bytes, Vec<Version>>, current: Revision, compacted: Revision) -> Self {
         let mut store = Self { current, compacted, ..Self::default() };
         let mut changes: BTreeMap<Revision, Vec<(u32, Bytes)>> = BTreeMap::new();
@@ -123,12 +124,12 @@ impl Mvcc {
         })
     }
 
-    /// How many keys have versions, tombstones among them.
+    /// The number of keys that have versions, including tombstones.
     pub(crate) fn len(&self) -> usize {
         self.live.len() + self.gone.len()
     }
 
-    /// How many keys there are that clients see.
+    /// The number of existing keys, excluding internal ones.
     pub(crate) fn keys(&self) -> usize {
         let own = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         self.live.len() - self.newest(own).count()
@@ -142,12 +143,12 @@ impl Mvcc {
         self.compacted
     }
 
-    /// What all versions count for the quota.
+    /// The quota size of all versions.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// What the newest pairs count.
+    /// The quota size of the newest versions of existing keys.
     pub(crate) fn live_bytes(&self) -> u64 {
         self.live_bytes
     }
@@ -158,7 +159,7 @@ impl Mvcc {
         Pair::of(key, version)
     }
 
-    /// The newest version of a key, a tombstone too.
+    /// The newest version of a key, even if it is a tombstone.
     fn last(&self, key: &Bytes) -> Option<&Version> {
         self.live.get(key).or_else(|| self.gone.get(key))
     }
@@ -169,7 +170,7 @@ impl Mvcc {
         live.filter_map(|(key, version)| Pair::of(key, version))
     }
 
-    /// The pairs of a range as they were at a revision, by key; `None` for a key that was not there.
+    /// The pairs of a range at a revision, by key. Yields `None` for a key that did not exist then.
     fn at(&self, span: Span<'_>, revision: Revision) -> impl Iterator<Item = Option<Pair<'_>>> {
         let all = span.parts().flat_map(|part| {
             let (live, gone) = (self.live.range::<_, [u8]>(part.bounds()), self.gone.range::<_, [u8]>(part.bounds()));
@@ -181,13 +182,13 @@ impl Mvcc {
         })
     }
 
-    /// The last of a key's older versions up to a revision.
+    /// The newest of a key's older versions at or before a revision.
     fn before(&self, key: &Bytes, revision: Revision) -> Option<&Version> {
         let ((of, _), version) = self.older.get_prev(&(key.clone(), revision))?;
         (of == key).then_some(version)
     }
 
-    /// Refuses revisions that cannot be read.
+    /// Rejects revisions that are compacted or in the future.
     pub(crate) fn check_revision(&self, revision: Revision) -> Result<(), Refusal> {
         if revision > self.current {
             return Err(Refusal::FutureRevision);
@@ -198,14 +199,14 @@ impl Mvcc {
         Ok(())
     }
 
-    /// Reads a range; what it looks at and answers goes off the budget.
+    /// Reads a range, and charges the budget for the keys scanned and the bytes returned.
     pub(crate) fn range(&self, request: &RangeRequest, budget: &mut Budget) -> Result<RangeResponse, Refusal> {
         if request.key.is_empty() {
             return Err(Refusal::EmptyKey);
         }
         self.check_revision(request.revision)?;
         let span = Span { start: &request.key, end: &request.range_end };
-        // Who reads page by page names the revision of the moment.
+        // Paginating clients pass the current revision explicitly, and should get the fast path too.
         let is_now = request.revision <= 0 || (request.revision == self.current && self.pending.is_empty());
         if is_now {
             select(self.newest(span).map(Some), request, budget)
@@ -218,7 +219,7 @@ impl Mvcc {
     pub(crate) fn put(&mut self, key: &Bytes, value: Bytes, lease: LeaseId) {
         let (revision, sub) = (self.current + 1, self.note(key));
         let (create_revision, version) = self.live.get(key).map_or((revision, 1), |last| {
-            // One transaction is one change: a second put of it does not count as another version.
+            // A second put in the same transaction does not increment the version.
             let more = i64::from(last.mod_revision != revision);
             (last.create_revision, last.version + more)
         });
@@ -226,7 +227,7 @@ impl Mvcc {
         self.write(key, Version { mod_revision: revision, sub, create_revision, version, lease, value });
     }
 
-    /// Adds a version, or replaces the one that the same revision wrote before, and counts it.
+    /// Adds a version, or replaces one written in the same revision, and updates the sizes.
     fn write(&mut self, key: &Bytes, version: Version) {
         self.bytes += weight(key, &version);
         self.live_bytes += live_weight(key, &version);
@@ -240,16 +241,16 @@ impl Mvcc {
         }
     }
 
-    /// Makes a version the newest of its key; the one that was.
+    /// Makes a version the newest of its key, and returns the previous one.
     fn renew(&mut self, key: &Bytes, version: Version) -> Option<Version> {
         let (to, from) =
             if version.value.is_some() { (&mut self.live, &mut self.gone) } else { (&mut self.gone, &mut self.live) };
         let before = to.insert(key.clone(), version);
-        // To look for it copies nothing; to remove it does, though it be not there.
+        // Check first, because `remove` copies shared tree nodes even if the key is absent.
         if before.is_some() || !from.contains_key(key) { before } else { from.remove(key) }
     }
 
-    /// Deletes one key under the pending revision, if it is there.
+    /// Deletes one key under the pending revision, if it exists.
     pub(crate) fn delete(&mut self, key: &Bytes) {
         if self.get(key).is_none() {
             return;
@@ -259,18 +260,18 @@ impl Mvcc {
         self.write(key, tombstone);
     }
 
-    /// The place of a key among the pending changes.
+    /// Adds a key to the pending changes unless it is listed already, and returns its index.
     fn note(&mut self, key: &Bytes) -> u32 {
         if let Some(place) = self.places.get(key) {
             return *place;
         }
-        let place = u32::try_from(self.pending.len()).expect("memory ends before four thousand million keys do");
+        let place = u32::try_from(self.pending.len()).expect("memory runs out before 2^32 keys are pending");
         self.pending.push(key.clone());
         self.places.insert(key.clone(), place);
         place
     }
 
-    /// Makes the pending changes the next revision, if there are any, and says what they were.
+    /// Commits any pending changes as the next revision, and returns their events.
     pub(crate) fn commit(&mut self) -> Vec<Event> {
         if self.pending.is_empty() {
             return Vec::new();
@@ -284,7 +285,7 @@ impl Mvcc {
         events
     }
 
-    /// Takes the pending changes back.
+    /// Discards the pending changes.
     pub(crate) fn rollback(&mut self) {
         self.places.clear();
         for key in std::mem::take(&mut self.pending) {
@@ -313,8 +314,8 @@ impl Mvcc {
         Ok(Some(Event { kind, kv, prev_kv }))
     }
 
-    /// The events of revisions `from..=through`, at most `limit` revisions' worth (0: all), and no more when `most` changes were
-    /// looked at; up to which revision they are.
+    /// Returns the events of revisions `from..=through`, and the last revision covered. Stops after `limit` revisions
+    /// with events (0 for no limit), or after scanning `changes_max` changes.
     pub(crate) fn history(
         &self,
         span: Span<'_>,
@@ -330,7 +331,7 @@ impl Mvcc {
         let (mut revisions, mut looked) = (0, 0);
         // The map panics on a range that ends before it begins.
         for (revision, keys) in self.changes.range(from..=through.max(from)).take_while(|(r, _)| **r <= through) {
-            // At the compacted revision itself, what was before is gone.
+            // At the compacted revision, the previous values are gone.
             let with_prev = *revision > self.compacted;
             let before = events.len();
             for key in keys.iter().filter(|key| span.contains(key)) {
@@ -349,12 +350,13 @@ impl Mvcc {
         Ok((events, through))
     }
 
-    /// Sets the revision ahead: the next change comes so much later.
+    /// Advances the revision without changing any key.
     pub(crate) fn skip(&mut self, revisions: Revision) {
         self.current = self.current.saturating_add(revisions);
     }
 
-    /// How far a compaction up to `revision` goes in one command: where much has changed, a part of the way.
+    /// The revision that one command should compact to, on the way to `revision`. It is lower if there are many
+    /// changes.
     pub(crate) fn compaction(&self, revision: Revision) -> Revision {
         if revision > self.current {
             return revision;
@@ -377,7 +379,7 @@ impl Mvcc {
             return Err(Refusal::FutureRevision);
         }
         self.compacted = revision;
-        // What goes was replaced, or deleted, at a revision that is looked at here: the rest of the store is not.
+        // Only keys changed up to `revision` can have obsolete versions, so the rest of the store is not scanned.
         while let Some((changed, keys)) = self.changes.get_min().cloned().filter(|(changed, _)| *changed <= revision) {
             keys.iter().for_each(|key| self.forget_before(key, revision));
             if changed == revision {
@@ -388,7 +390,7 @@ impl Mvcc {
         Ok(())
     }
 
-    /// Removes what nobody can read any more of a key, at a revision and later ones.
+    /// Removes the versions of a key that are not visible at `revision` or later.
     fn forget_before(&mut self, key: &Bytes, revision: Revision) {
         // The newest version at the revision stays readable; a tombstone stays only where it is the revision's own event,
         // which watchers may still ask for.
@@ -426,12 +428,14 @@ impl Mvcc {
     }
 }
 
-/// What a version counts for the quota.
+/// A version's size for the quota.
 fn weight(key: &Bytes, version: &Version) -> u64 {
     VERSION_BYTES + (key.len() + version.value.as_ref().map_or(0, Value::len)) as u64
 }
 
-/// What a key's newest version counts, if there is a value.
+/// The quota size of a key's newest version; 0 for a tombstone.
 fn live_weight(key: &Bytes, newest: &Version) -> u64 {
     if newest.value.is_some() { weight(key, newest) } else { 0 }
 }
+
+//~ COMPACTED_AT_ONCE>COMPACTION_BATCH_CHANGES gone#0>tombstones gone#2>tombstones gone#3>tombstones gone#11>tombstones places>pending_indexes renew>replace_newest note>mark_pending most>changes_max looked>scanned compaction>compaction_step forget_before>compact_key

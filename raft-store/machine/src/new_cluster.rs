@@ -1,4 +1,4 @@
-//! The state of one cluster as the beginning of another: from a backup, or from what a last node has.
+//! Starts a new cluster from an existing state, such as a backup or the data of a last surviving node.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -7,15 +7,15 @@ use imbl::OrdMap;
 
 use crate::{ClusterId, Machine, Member, alarm::is_own_key, member, mvcc::Pair, schema, span::Span, values};
 
-/// How far the revision is set ahead: further than writes can have been made that are not in this state, so that neither a
-/// revision that a client has seen nor an epoch that a node has heard of is given twice (etcd's `--bump-revision`).
+/// How far the revision is advanced (etcd's `--bump-revision`). It exceeds any plausible number of writes missing from
+/// this state, so that no revision or epoch is issued twice.
 const REVISIONS_AHEAD: i64 = 1_000_000_000;
 
 impl Machine {
-    /// This state, as that of a new cluster with `first` as its only member.
+    /// Turns this state into that of a new cluster, with `first` as its only member.
     ///
-    /// Mounts and clients' keys stay, with their leases. Members, source leases and jobs go, as do alarms and join tokens; the ids of the
-    /// old members are never let in. All history before is compacted: watchers are told so, and read anew.
+    /// Mounts and clients' keys are kept, with their leases. Members, claims, jobs, alarms and join tokens are removed,
+    /// and the old members' ids are barred. All history is compacted, so watchers get an error and must read again.
     #[must_use]
     pub fn reborn(mut self, cluster_id: ClusterId, first: &Member) -> Self {
         let members: Vec<Member> = member::all(&self.store);
@@ -28,11 +28,11 @@ impl Machine {
         self.store.put(&first.key(), first.to_json(), 0);
         self.cluster_id = Some(cluster_id);
         self.alarms.clear();
-        // The one that is there is the program that reads this.
+        // The only member is this process, which supports the level of the state that it has just read.
         self.known = OrdMap::unit(first.id, self.level);
         self.trust = Arc::default();
         self.commit();
-        // Nodes' own leases: nothing hangs on them any more.
+        // Drop the node leases, which have no keys any more.
         let kept = self.leases.into_iter().filter(|(_, lease)| lease.keys.iter().any(|key| !is_own_key(key)));
         self.leases = kept.collect();
         let revision = self.store.current();
@@ -41,8 +41,8 @@ impl Machine {
         self
     }
 
-    /// Keys that mean nothing in another cluster: members, and what hangs on a lease below `autoradio/`; from a real etcd, also
-    /// what was written there while nobody checked it.
+    /// The keys that do not carry over to a new cluster: members, leased keys below `autoradio/`, and invalid keys
+    /// there, which an import from etcd may contain.
     fn passing_keys(&self, members: &[Member]) -> BTreeSet<Bytes> {
         let span = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
         let passes = |pair: &Pair<'_>| {
@@ -54,3 +54,5 @@ impl Machine {
         members.iter().map(Member::key).chain(passing).collect()
     }
 }
+
+//~ reborn>into_new_cluster passing_keys>obsolete_keys passes>is_obsolete passing>obsolete REVISIONS_AHEAD>REVISION_BUMP

@@ -1,4 +1,4 @@
-//! Source leases, kept under `autoradio/origins/PATH` and hung on the holder's lease.
+//! Claims on mounts. Each is stored under `autoradio/origins/PATH` and attached to its node's lease.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,16 +25,17 @@ pub struct Origin {
     /// When the source connected, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// What the source says of itself (`ice-name` and the like), lower-case names without the prefix.
+    /// The source's `ice-*` headers, by lower-case name without the prefix.
     #[serde(default)]
     pub ice: std::collections::BTreeMap<String, String>,
-    /// Who has a higher one takes the mount over: 0, a dj's own, [`RELAY_PRIORITY`], or [`FALLBACK_PRIORITY`].
+    /// A source with a higher priority takes over the mount. One of 0, a DJ's priority, [`RELAY_PRIORITY`] and
+    /// [`FALLBACK_PRIORITY`].
     #[serde(default, skip_serializing_if = "is_usual")]
     pub priority: i32,
-    /// The dj that sends; empty for the mount's own user.
+    /// The DJ who is sending; empty for the mount's own user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dj: String,
-    /// Who the source is, if it numbers its frames.
+    /// Identifies the source's connection, if the source numbers its frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderTurn>,
     /// The epoch that the node chose, from [`crate::Level::FOURTH`] on. Without one, the epoch is the mod revision of the key.
@@ -53,22 +54,22 @@ fn or_default<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(f
 /// One connection of a sender that numbers its frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SenderTurn {
-    /// Random, and the same for as long as its process lives; hex in JSON.
+    /// A random id that stays the same for the life of the sender's process; hex in JSON.
     #[serde(with = "crate::hex_serde")]
     pub id: u64,
-    /// One more with each connection.
+    /// Increases by one with each connection.
     pub turn: u64,
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde's form")]
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
 fn is_usual(priority: &i32) -> bool {
     *priority == 0
 }
 
-/// What stands in for a source gives way to every source.
+/// The priority of a fallback, which yields to every source.
 pub const FALLBACK_PRIORITY: i32 = i32::MIN;
 
-/// A relay gives way to every source, and comes before what is heard without one.
+/// The priority of a relay, which yields to every source but outranks a fallback.
 pub const RELAY_PRIORITY: i32 = FALLBACK_PRIORITY + 1;
 
 impl Origin {
@@ -78,36 +79,36 @@ impl Origin {
         self.priority == RELAY_PRIORITY
     }
 
-    /// Whether this is no source, but what is heard in its place.
+    /// Whether a fallback is playing instead of a source.
     #[must_use]
     pub fn is_fallback(&self) -> bool {
         self.priority == FALLBACK_PRIORITY
     }
 }
 
-/// Keys of source leases are this and the mount's name.
+/// A claim's key is this prefix plus the mount's path.
 pub const ORIGINS_PREFIX: &str = "autoradio/origins";
 
-/// What a source says of itself is kept for status pages and headers, not for its own sake.
+/// Maximum size of a claim. The source's metadata is only needed for status pages and headers.
 const ORIGIN_BYTES_MAX: usize = 8_192;
 
-/// The key of a mount's source lease.
+/// The key of a mount's claim.
 #[must_use]
 pub fn origin_key(mount: &MountName) -> Bytes {
     Bytes::from(format!("{ORIGINS_PREFIX}{mount}"))
 }
 
 impl Origin {
-    /// The origin as it is stored.
+    /// Serializes the origin for the store.
     #[must_use]
     pub fn to_json(&self) -> Bytes {
         serde_json::to_vec(self).expect("an origin is plain data").into()
     }
 
-    /// A stored origin.
+    /// Parses a stored origin.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The value is too long or is not valid JSON. `apply` returns these texts, so they must not change.
     pub fn from_json(json: &[u8]) -> Result<Self, String> {
         if json.len() > ORIGIN_BYTES_MAX {
             return Err(format!("is {} bytes long; at most {ORIGIN_BYTES_MAX} are possible", json.len()));
@@ -116,8 +117,8 @@ impl Origin {
     }
 }
 
-/// Claims a mount's source lease if its key still has the revision that the claimant saw (0: no claim).
-/// If the key has another revision, the response contains the present claim.
+/// A transaction that claims a mount if its key still has the expected revision (0 for no claim). Otherwise the
+/// response contains the current claim.
 #[must_use]
 pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: &Origin, lease: LeaseId) -> TxnRequest {
     let key = origin_key(mount);
@@ -145,7 +146,9 @@ pub fn release_origin(mount: &MountName, mod_revision: u64) -> TxnRequest {
     }
 }
 
-/// Holds where a key has this mod revision; 0: where it is not there.
+/// A comparison that holds if a key has this mod revision. Revision 0 means that the key does not exist.
 pub(crate) fn unchanged(key: Bytes, revision: Revision) -> Compare {
     Compare { key, range_end: Bytes::new(), result: CompareResult::Equal, target: CompareTarget::Mod(revision) }
 }
+
+//~ is_usual>is_default_priority

@@ -1,42 +1,42 @@
-//! How large the store is, and what may still be added (etcd's `storage/quota.go`). Pure: the quota is each node's own,
-//! so that it is asked of before a command is proposed; what all nodes must agree on is the alarm.
+//! The store's size and quota (etcd's `storage/quota.go`). Each node has its own quota, so it is checked before a
+//! command is proposed. Only the resulting alarm is replicated.
 
 use crate::{AlarmKind, Command, Machine, Op, PutRequest, TxnRequest, alarm};
 
-/// What each version of a key counts besides its bytes (etcd's `kvOverhead`): near what it takes in memory.
+/// The overhead counted per key version (etcd's `kvOverhead`). It is close to the real memory use.
 pub(crate) const VERSION_BYTES: u64 = 256;
-/// What a lease counts (etcd's `leaseOverhead`).
+/// The size counted per lease (etcd's `leaseOverhead`).
 pub(crate) const LEASE_BYTES: u64 = 64;
 
 /// etcd's default quota: 2 GiB.
 pub const QUOTA_DEFAULT_BYTES: u64 = 2 << 30;
 
-/// What the cluster's own keys (mounts, members, source leases) may take beyond the quota, which others have filled:
-/// fifty nodes and a thousand mounts take less than a hundredth of it.
+/// Extra space for internal keys (mounts, members, claims) when clients have filled the quota. 50 nodes and 1,000
+/// mounts use less than 1% of it.
 pub const OWN_RESERVE_BYTES: u64 = 64 << 20;
 
-/// How large the store is, as counted for the quota.
+/// The store's size, as counted for the quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoreSize {
-    /// All versions that are kept, and leases.
+    /// The size of all stored versions and leases.
     pub bytes: u64,
-    /// What would be left if all history were compacted.
+    /// The size that would remain if all history were compacted.
     pub live_bytes: u64,
 }
 
 /// Whether a command may be proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// It may.
+    /// The command fits within the quota.
     Admitted,
-    /// It is refused for want of space.
+    /// The command is rejected for lack of space.
     Refused,
-    /// It is refused, and is the first: NOSPACE is to be raised.
+    /// The command is rejected, and the NOSPACE alarm must be raised.
     RaiseAlarm,
 }
 
 impl Machine {
-    /// How large the store is.
+    /// The store's current size.
     #[must_use]
     pub fn size(&self) -> StoreSize {
         let leases = LEASE_BYTES * self.leases.len() as u64;
@@ -47,7 +47,7 @@ impl Machine {
     #[must_use]
     pub fn admit(&self, command: &Command, quota_bytes: u64) -> Admission {
         let cost = cost(command);
-        // What adds nothing is let through however full the store is: it may be what makes space.
+        // Always admit a command that adds nothing, because it may free space.
         if cost == 0 {
             return Admission::Admitted;
         }
@@ -62,7 +62,7 @@ impl Machine {
     }
 }
 
-/// What a command adds at most.
+/// The most bytes that a command can add.
 pub(crate) fn cost(command: &Command) -> u64 {
     match command {
         Command::Put(put) => of_put(put),
@@ -88,3 +88,5 @@ fn of_txn(txn: &TxnRequest) -> u64 {
     };
     sum(&txn.success).max(sum(&txn.failure))
 }
+
+//~ OWN_RESERVE_BYTES>INTERNAL_RESERVE_BYTES own>is_exempt most>limit_bytes of_put>put_cost of_txn>txn_cost asked>attributed

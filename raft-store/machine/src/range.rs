@@ -1,4 +1,4 @@
-//! How a range's pairs are filtered and ordered.
+//! Filters and sorts the result of a range request.
 
 use bytes::Bytes;
 
@@ -11,14 +11,14 @@ fn within(pair: &Pair<'_>, r: &RangeRequest) -> bool {
         && inside(pair.version.create_revision, r.min_create_revision, r.max_create_revision)
 }
 
-/// Whether pairs are answered in the order that they are stored in.
+/// Whether the requested order is the stored order.
 fn is_in_order(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend
 }
 
 fn sort(pairs: &mut Vec<Pair<'_>>, request: &RangeRequest) -> Result<(), Refusal> {
     match request.sort_target {
-        // They are by key.
+        // The pairs are already sorted by key.
         SortTarget::Key => {}
         SortTarget::Version => pairs.sort_by_key(|pair| pair.version.version),
         SortTarget::Create => pairs.sort_by_key(|pair| pair.version.create_revision),
@@ -30,15 +30,15 @@ fn sort(pairs: &mut Vec<Pair<'_>>, request: &RangeRequest) -> Result<(), Refusal
             *pairs = loaded.into_iter().map(|(_, pair)| pair).collect();
         }
     }
-    // etcd: a target other than the key sorts upwards where no order is given.
+    // As in etcd, the order is ascending unless the request says otherwise.
     if request.sort_order == SortOrder::Descend {
         pairs.reverse();
     }
     Ok(())
 }
 
-/// Those of a range's pairs that are asked for; `None` is a key that is only passed. What is looked at and answered goes off the
-/// budget.
+/// Selects the pairs that a request asks for, and charges the budget. A `None` in `all` is a key that is scanned but
+/// did not exist at the requested revision.
 pub(crate) fn select<'a>(
     all: impl Iterator<Item = Option<Pair<'a>>>,
     request: &RangeRequest,
@@ -54,7 +54,7 @@ pub(crate) fn select<'a>(
             continue;
         }
         fitting += 1;
-        // Where the order is that of the keys, those beyond the limit are only counted.
+        // In key order, pairs beyond the limit only need to be counted.
         if fitting <= limit || !is_in_order(request) {
             pairs.push(pair);
         }
@@ -72,3 +72,5 @@ pub(crate) fn select<'a>(
     }
     Ok(RangeResponse { kvs, more: fitting > limit, count })
 }
+
+//~ fitting>matching

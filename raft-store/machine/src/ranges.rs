@@ -1,4 +1,4 @@
-//! Ranges of keys put together: what several permissions allow in sum, what several deletes delete.
+//! Unions of key ranges, for the permissions of a role and the deletes of a transaction.
 
 use std::borrow::Borrow;
 
@@ -7,25 +7,26 @@ use imbl::OrdSet;
 
 use crate::span::Span;
 
-/// Ranges that neither overlap nor touch, by start; an end of `None` is open.
+/// Disjoint, non-adjacent ranges, sorted by start. An end of `None` is unbounded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ranges(Vec<(Bytes, Option<Bytes>)>);
 
-/// How far a range reaches from a key that is in it; the greater, the further.
+/// The end of a range. A greater value extends further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach<'a> {
-    /// Up to this key, which is not in it.
+    /// An exclusive end.
     To(&'a Bytes),
-    /// Over all that follow.
+    /// No end.
     Open,
 }
 
-/// The key that comes right after `key`: a point is a range up to it.
+/// The key immediately after `key`, which is the end of a single-key range.
 fn after(key: &[u8]) -> Bytes {
     [key, b"\0"].concat().into()
 }
 
-/// The end of a range as etcd writes it: nothing for one key, a zero byte for an open end. `None`: open.
+/// Converts etcd's range end (empty for one key, a zero byte for unbounded) to an exclusive end, or `None` if
+/// unbounded.
 fn end_of(key: &[u8], range_end: &[u8]) -> Option<Bytes> {
     match range_end {
         [] => Some(after(key)),
@@ -35,7 +36,7 @@ fn end_of(key: &[u8], range_end: &[u8]) -> Option<Bytes> {
 }
 
 impl Ranges {
-    /// Adds a range, given as key and range end. One that ends before it begins is empty.
+    /// Adds a range, given as key and range end. A range that ends before it begins is empty.
     pub(crate) fn add(&mut self, key: &[u8], range_end: &[u8]) {
         for part in (Span { start: key, end: range_end }).parts() {
             self.add_part(Bytes::copy_from_slice(part.start), end_of(part.start, part.end));
@@ -46,7 +47,7 @@ impl Ranges {
         if end.as_ref().is_some_and(|end| *end <= start) {
             return;
         }
-        // Those that it overlaps or touches become one with it.
+        // Merge the new range with those that it overlaps or touches.
         let first = self.0.partition_point(|(_, last)| last.as_ref().is_some_and(|last| *last < start));
         let behind = self.0.partition_point(|(next, _)| end.as_ref().is_none_or(|end| next <= end));
         for (from, last) in self.0.drain(first..behind) {
@@ -56,19 +57,19 @@ impl Ranges {
         self.0.insert(first, (start, end));
     }
 
-    /// Adds all of another's.
+    /// Adds all ranges of `other`.
     pub(crate) fn add_all(&mut self, other: &Self) {
         for (start, end) in &other.0 {
             self.add_part(start.clone(), end.clone());
         }
     }
 
-    /// Whether a key is in one of them.
+    /// Whether any range contains the key.
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         self.reach(key).is_some()
     }
 
-    /// How far the range reaches that has `key`, if one has.
+    /// The end of the range that contains `key`, if there is one.
     fn reach(&self, key: &[u8]) -> Option<Reach<'_>> {
         let place = self.0.partition_point(|(start, _)| &start[..] <= key);
         match self.0.get(place.checked_sub(1)?)? {
@@ -78,7 +79,7 @@ impl Ranges {
     }
 }
 
-/// Whether all keys of a range are in these, taken together. A range that ends before it begins counts as its first key.
+/// Whether the union of `all` covers a range. A range that ends before it begins counts as its first key.
 pub(crate) fn cover(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool {
     Span { start: key, end: range_end }.parts().all(|part| cover_part(all, part.start, part.end))
 }
@@ -100,8 +101,8 @@ fn cover_part(all: &[impl Borrow<Ranges>], key: &[u8], range_end: &[u8]) -> bool
     }
 }
 
-/// Whether all these keys are in the ranges, taken together. Goes from range to range, not from key to key: a lease may
-/// have many.
+/// Whether the union of `all` covers all these keys. Steps by range rather than by key, because a lease may have many
+/// keys.
 pub(crate) fn cover_keys(all: &[impl Borrow<Ranges>], keys: &OrdSet<Bytes>) -> bool {
     let mut next = keys.get_min();
     while let Some(key) = next {
@@ -156,18 +157,18 @@ mod tests {
         assert!(ranges(&[("\0", "\0")]).cover(b"\0", b"\0"));
     }
 
-    /// Who may have all keys may have those of clients; the cluster's own have to be named.
+    /// A permission for all keys covers only clients' keys. Internal keys must be granted explicitly.
     #[test]
     fn a_range_over_everything_neither_gives_nor_asks_for_the_clusters_own_keys() {
         let (all, own) = (ranges(&[("\0", "\0")]), ranges(&[("autoradio/", "autoradio0")]));
         assert!(all.cover(b"\0", b"\0") && all.cover(b"autoradio", b"b") && !all.cover(b"autoradio/a", b""));
         assert!(own.cover(b"autoradio/a", b"") && !own.cover(b"a", b"b"));
         let (below, behind) = (("a", "autoradio/"), ("autoradio0", "b"));
-        assert!(ranges(&[below, behind]).cover(b"a", b"b"), "nothing else is in it");
+        assert!(ranges(&[below, behind]).cover(b"a", b"b"), "the range excludes the internal keys");
         let mut both = Ranges::default();
         [&all, &own, &own].into_iter().for_each(|one| both.add_all(one));
         assert!(both.cover(b"autoradio/a", b"") && both.cover(b"autoradio/", b"\0"));
-        assert!(!all.contains(b"autoradio/a"), "a delete of everything does not touch it");
+        assert!(!all.contains(b"autoradio/a"), "deleting all keys does not touch internal keys");
     }
 
     #[test]
@@ -190,7 +191,7 @@ mod tests {
             let mut union = one.clone();
             union.add_all(&other);
             prop_assert_eq!(&union, &of(&list));
-            // All the keys that matter, 0 to 20, and one far behind for what is open.
+            // Keys 0 to 20 are the relevant ones. An unbounded range extends well beyond them.
             let keys = |from: u8, to: u8| -> BTreeSet<u8> {
                 if to == 21 { (from..=30).collect() } else { (from..to).collect() }
             };
@@ -204,3 +205,5 @@ mod tests {
         }
     }
 }
+
+//~ Reach>RangeEnd ranges_that_touch_are_one>adjacent_ranges_are_merged a_range_over_everything_neither_gives_nor_asks_for_the_clusters_own_keys>full_range_neither_grants_nor_requires_internal_keys a_range_that_ends_before_it_begins_gives_nothing_and_asks_for_its_key>inverted_range_grants_nothing_and_requires_its_first_key what_is_put_together_covers_what_its_parts_do>union_covers_exactly_its_parts asked>requested

@@ -1,4 +1,4 @@
-//! What can be read of the machine; nothing here changes it.
+//! Read-only access to the state machine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use crate::{
     span::Span,
 };
 
-/// Changes that a window of history looks at, of whole revisions: some milliseconds' work.
+/// Changes that one history window scans, rounded up to whole revisions: a few milliseconds of work.
 const WINDOW_CHANGES: usize = 10_000;
 
 impl Machine {
@@ -77,7 +77,7 @@ impl Machine {
         self.store.range(request, &mut budget)
     }
 
-    /// The first `keys` keys of a delete's range, where it has more.
+    /// If a delete covers more than `keys` keys, returns a delete of only the first `keys`.
     #[must_use]
     pub fn first_of(&self, delete: &DeleteRequest, keys: usize) -> Option<DeleteRequest> {
         let span = Span { start: &delete.key, end: &delete.range_end };
@@ -85,21 +85,21 @@ impl Machine {
         Some(DeleteRequest { range_end: behind, ..delete.clone() })
     }
 
-    /// The events of keys in `[key, range_end)` from `from` (a revision) on, oldest first, each with `prev_kv`
-    /// where that is not compacted; at most `limit` revisions' worth (0: all), never cutting a revision in two.
+    /// The events of keys in `[key, range_end)` from revision `from` on, oldest first. Each has `prev_kv` unless that
+    /// was compacted. Returns at most `limit` revisions (0 for no limit), and never part of a revision.
     ///
     /// # Errors
-    /// `Compacted` where `from` is older than what is kept.
+    /// `Compacted` if `from` has been compacted.
     pub fn history(&self, key: &[u8], range_end: &[u8], from: Revision, limit: usize) -> Result<Vec<Event>, Refusal> {
         let span = Span { start: key, end: range_end };
         self.store.history(span, from, Revision::MAX, limit, usize::MAX).map(|(events, _)| events)
     }
 
-    /// The events of keys in `[key, range_end)` from revision `from` up to `through`, oldest first: a bounded piece
-    /// of [`Machine::history`] for who must not take long. Where much changed it ends sooner, with the revision that is told.
+    /// A bounded part of [`Machine::history`], from revision `from` through `through`. It stops early if there are many
+    /// changes, and returns the last revision covered.
     ///
     /// # Errors
-    /// `Compacted` where `from` is older than what is kept.
+    /// `Compacted` if `from` has been compacted.
     pub fn history_window(
         &self,
         key: &[u8],
@@ -110,11 +110,11 @@ impl Machine {
         self.store.history(Span { start: key, end: range_end }, from, through, 0, WINDOW_CHANGES)
     }
 
-    /// Carries out a transaction that only reads, on the state as it is; it needs no entry in the log (as etcd's
-    /// `isTxnReadonly`). A transaction that writes on the path taken is refused, and one that costs more than `budget`.
+    /// Runs a read-only transaction on the current state, without a log entry (etcd's `isTxnReadonly`). Rejects a
+    /// transaction whose selected branch writes, or that exceeds `budget`.
     ///
     /// # Errors
-    /// As for the command.
+    /// `NotReadOnly`, or any error of [`crate::Command::Txn`].
     pub fn read_txn(&self, request: &TxnRequest, mut budget: Budget) -> Result<Response, Refusal> {
         request.check()?;
         let paths = self.paths(request, &mut budget)?;
@@ -140,7 +140,7 @@ impl Machine {
         Ok(Response::Txn { succeeded, responses })
     }
 
-    /// One lease, or `None` where there is no such lease.
+    /// Looks up a lease by id.
     #[must_use]
     pub fn lease(&self, id: LeaseId) -> Option<LeaseInfo> {
         self.leases.get(&id).map(|lease| LeaseInfo { id, ttl_s: lease.ttl_s })
@@ -158,8 +158,8 @@ impl Machine {
         self.store.compacted()
     }
 
-    /// The revision to compact up to next, for who wants all before `revision` forgotten: that itself, unless much has changed.
-    /// Compactions are proposed so, one after the other, since each is carried out on all nodes, and again at each start.
+    /// The next revision to compact to, on the way to `revision`. A large compaction is split into several commands,
+    /// because each one blocks all nodes and is replayed at every restart.
     #[must_use]
     pub fn compaction(&self, revision: Revision) -> Revision {
         self.store.compaction(revision)
@@ -177,36 +177,36 @@ impl Machine {
         self.leases.iter().map(|(id, lease)| LeaseInfo { id: *id, ttl_s: lease.ttl_s }).collect()
     }
 
-    /// How many keys there are; those below `autoradio/` are not counted, as no range over all has them.
+    /// The number of keys, excluding those below `autoradio/`, which a range over all keys does not return.
     #[must_use]
     pub fn keys_count(&self) -> usize {
         self.store.keys()
     }
 
-    /// How many leases there are.
+    /// The number of leases.
     #[must_use]
     pub fn leases_count(&self) -> usize {
         self.leases.len()
     }
 
-    /// The keys that hang on a lease, or `None` where there is no such lease.
+    /// The keys attached to a lease, or `None` if there is no such lease.
     #[must_use]
     pub fn lease_keys(&self, id: LeaseId) -> Option<Vec<Bytes>> {
         self.leases.get(&id).map(|lease| lease.keys.iter().cloned().collect())
     }
 
-    /// Nodes that were members once and were removed.
+    /// The ids of removed members.
     pub fn removed(&self) -> impl Iterator<Item = NodeId> {
         self.removed.iter().copied()
     }
 
-    /// Whether a node was a member once and was removed.
+    /// Whether a node is a removed member.
     #[must_use]
     pub fn was_removed(&self, id: NodeId) -> bool {
         self.removed.contains(&id)
     }
 
-    /// Mounts, members and origins as typed maps; cheap: shared, and made anew only where something changed.
+    /// Mounts, members and origins as typed maps. The clone is cheap, because the maps are shared.
     #[must_use]
     pub fn catalog(&self) -> Catalog {
         self.catalog.clone()
@@ -221,3 +221,5 @@ impl Machine {
         self.store.hash(revision)
     }
 }
+
+//~ first_of>first_delete_batch compaction>compaction_step

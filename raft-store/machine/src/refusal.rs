@@ -1,10 +1,11 @@
-//! Why a command was refused. The texts are etcd's where etcd has one (clients compare them).
+//! Errors from commands. Where etcd has the same error, the text is etcd's (`rpctypes/error.go`), because clients match
+//! on it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{KEYS_MAX, Level, Revision};
 
-/// A refused command: it changed nothing. See etcd's `rpctypes/error.go` for the texts.
+/// Why a command was rejected. A rejected command changes nothing. Each variant's comment gives its gRPC status code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// INVALID_ARGUMENT
@@ -52,18 +53,18 @@ pub enum Refusal {
     /// INVALID_ARGUMENT
     #[error("etcdserver: given member URLs are invalid")]
     BadPeerUrls,
-    /// FAILED_PRECONDITION; ours: etcd allows equal names.
+    /// FAILED_PRECONDITION; not in etcd, which allows duplicate names.
     #[error("a member named {name} exists already; choose another --name")]
     MemberNameExists {
-        /// The name.
+        /// The duplicate name.
         name: String,
     },
-    /// INVALID_ARGUMENT; a write below `autoradio/` that the validator refused.
+    /// INVALID_ARGUMENT; an invalid write below `autoradio/`.
     #[error("{key}: {reason}")]
     Invalid {
-        /// The key.
+        /// The key of the rejected write.
         key: String,
-        /// What is wrong and what is right.
+        /// Why the write is invalid, and how to fix it.
         reason: String,
     },
     /// FAILED_PRECONDITION
@@ -75,62 +76,62 @@ pub enum Refusal {
     /// FAILED_PRECONDITION; etcd's `--experimental-max-learners` is 1.
     #[error("etcdserver: too many learner members in cluster")]
     TooManyLearners,
-    /// UNKNOWN, as etcd sends it; also where no member would be left that has started.
+    /// UNKNOWN, as etcd sends it. Also returned if no started member would remain.
     #[error("etcdserver: re-configuration failed due to not enough started members")]
     NotEnoughStarted,
-    /// INTERNAL: who asked for a read-only transaction looked wrongly.
-    #[error("the transaction writes, and was to be read only")]
+    /// INTERNAL; the caller mistook a writing transaction for a read-only one.
+    #[error("a transaction that writes cannot run as read-only")]
     NotReadOnly,
-    /// DATA_LOSS; while a CORRUPT alarm stands.
+    /// DATA_LOSS; returned while a CORRUPT alarm is active.
     #[error("etcdserver: corrupt cluster")]
     Corrupt,
-    /// FAILED_PRECONDITION, ours.
+    /// FAILED_PRECONDITION; not in etcd.
     #[error(transparent)]
     Trust(crate::TrustRefusal),
-    /// Refused by auth.
+    /// An auth error, which has its own status code.
     #[error(transparent)]
     Auth(#[from] crate::AuthRefusal),
-    /// RESOURCE_EXHAUSTED, ours: see [`crate::KEYS_MAX`].
-    #[error("etcdserver: one request looks at or changes at most {KEYS_MAX} keys; ask for a part of them at a time")]
+    /// RESOURCE_EXHAUSTED; not in etcd. See [`crate::KEYS_MAX`].
+    #[error("etcdserver: a request may scan or change at most {KEYS_MAX} keys; split it into smaller ranges")]
     TooManyKeys,
-    /// RESOURCE_EXHAUSTED, ours: see [`crate::ANSWER_BYTES_MAX`].
-    #[error("etcdserver: the answer would be too large; ask for a part of it at a time, by limit or range")]
+    /// RESOURCE_EXHAUSTED; not in etcd. See [`crate::RESPONSE_BYTES_MAX`].
+    #[error("etcdserver: the response would be too large; use a limit or a smaller range")]
     AnswerTooLarge,
-    /// RESOURCE_EXHAUSTED, ours: a lease ends with all its keys at once.
-    #[error("etcdserver: a lease holds at most {KEYS_MAX} keys; take another for more")]
+    /// RESOURCE_EXHAUSTED; not in etcd. Revoking a lease must delete all its keys in one command.
+    #[error("etcdserver: a lease holds at most {KEYS_MAX} keys; use another lease for more")]
     LeaseFull,
-    /// FAILED_PRECONDITION, ours: not every member knows of what is asked for.
+    /// FAILED_PRECONDITION; not in etcd. Some member does not support the feature.
     #[error(
-        "this needs feature level {needed}, and the cluster is at {level}: it rises by itself when every member runs a version \
-         that knows it; see radioctl status"
+        "this needs feature level {needed}, but the cluster is at level {level}; the level rises automatically once all members \
+        are upgraded (see radioctl status)"
     )]
     LevelTooLow {
-        /// What is needed.
+        /// The level that the request needs.
         needed: Level,
-        /// What the cluster is at.
+        /// The cluster's current level.
         level: Level,
     },
-    /// FAILED_PRECONDITION, ours.
+    /// FAILED_PRECONDITION; not in etcd.
     #[error(
-        "{name} runs a version of autoradio that knows feature level {knows}, and {needed} is needed: upgrade it, or remove it"
+        "{name} runs a version of autoradio that supports feature level {knows}, but level {needed} is needed; upgrade or remove it"
     )]
     MemberTooOld {
-        /// The member.
+        /// The member's name.
         name: String,
-        /// What it knows.
+        /// The highest level that the member supports.
         knows: Level,
-        /// What is needed.
+        /// The required level.
         needed: Level,
     },
-    /// RESOURCE_EXHAUSTED, ours: all members would have more than they can bear.
-    #[error("etcdserver: there are {max} {what} already, and there can be no more; end some first")]
+    /// RESOURCE_EXHAUSTED; not in etcd. A limit that protects all members has been reached.
+    #[error("etcdserver: the limit of {max} {what} has been reached; remove some first")]
     Full {
-        /// Of what.
+        /// The limited resource, in the plural.
         what: String,
-        /// How many there can be.
+        /// The limit that was reached.
         max: u64,
     },
-    /// PERMISSION_DENIED, ours: see [`crate::Right`].
+    /// PERMISSION_DENIED; not in etcd. See [`crate::Right`].
     #[error("permission denied for {mount}: {reason}")]
     MountRight {
         /// The mount that was to be changed.
@@ -138,7 +139,7 @@ pub enum Refusal {
         /// Which right is missing.
         reason: String,
     },
-    /// DATA_LOSS, ours. It concerns one node only, so a node that gets it from `apply` must stop instead of going on.
+    /// DATA_LOSS; not in etcd. It affects only one node, so a node that gets it from `apply` must stop.
     #[error("this node cannot read file content: {reason}; try another node")]
     ContentUnreadable {
         /// The error of the [`crate::ContentStore`].

@@ -21,7 +21,7 @@ const FOLDERS: [&str; 12] = [
     "/status.json",
 ];
 const PAGES: [&str; 6] = ["/", "/player.html", "/player.js", "/readyz", "/robots.txt", "/status.xsl"];
-/// A mount's path with one of these is its playlist.
+/// A mount's path plus one of these suffixes is the path of its playlist.
 const PLAYLIST_SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
 
 /// Whether `path` is `folder` or lies below it.

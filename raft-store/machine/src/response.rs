@@ -1,55 +1,57 @@
-//! What the machine answers.
+//! The results of commands.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Alarm, Event, KeyValue, LeaseId, Member, RangeResponse, Refusal, Revision};
 
-/// The answer to a command that was carried out.
+/// The response to a successful command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
-    /// Done; nothing more to say (Init, Compact, LeaseRevoke).
+    /// Success without data, as for Init, Compact and LeaseRevoke.
     Done,
-    /// A put's answer: the pair before, if asked for.
+    /// The response to a put.
     Put {
-        /// The pair before.
+        /// The previous pair, if it was requested.
         prev_kv: Option<KeyValue>,
     },
-    /// A delete's answer.
+    /// The response to a delete.
     Delete {
         /// How many keys were deleted.
         deleted: i64,
-        /// The pairs before, if asked for.
+        /// The deleted pairs, if they were requested.
         prev_kvs: Vec<KeyValue>,
     },
     /// A range inside a transaction.
     Range(RangeResponse),
-    /// A transaction's answer.
+    /// The response to a transaction.
     Txn {
         /// Whether the comparisons held.
         succeeded: bool,
-        /// An answer for each operation carried out, in order.
+        /// One response per executed operation, in order.
         responses: Vec<Response>,
     },
     /// A lease was granted.
     Lease {
-        /// Its id.
+        /// The lease id.
         id: LeaseId,
-        /// Its time to live, in seconds.
+        /// The granted time to live, in seconds.
         ttl_s: i64,
     },
     /// The member added, changed or removed.
     Member(Member),
-    /// The alarm that was raised or disarmed; `None` where that changed nothing.
+    /// The alarm that was raised or disarmed; `None` if nothing changed.
     Alarm(Option<Alarm>),
 }
 
-/// What applying one command did.
+/// The result of applying one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// The answer; a refused command changed nothing.
+    /// The response or error. A rejected command changes nothing.
     pub result: Result<Response, Refusal>,
-    /// The store's revision after it.
+    /// The store's revision after the command.
     pub revision: Revision,
-    /// What changed, in order. All events of one command have one mod revision.
+    /// The changes, in order. All events of one command have the same mod revision.
     pub events: Vec<Event>,
 }
+
+//~ Applied>ApplyResult

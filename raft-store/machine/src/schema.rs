@@ -1,4 +1,5 @@
-//! What may stand below `autoradio/`: checked in `apply`, so that it holds whoever writes.
+//! The layout of the internal keys below `autoradio/`. `apply` enforces it, so it holds for every writer. The error
+//! texts here are results of `apply`, and must not change.
 
 use bytes::Bytes;
 
@@ -12,14 +13,14 @@ use crate::{
     origin::{ORIGINS_PREFIX, origin_key},
 };
 
-/// Everything of ours.
+/// The prefix of all internal keys.
 pub(crate) const ROOT: &str = "autoradio/";
 /// The end of the range of all keys below [`ROOT`]: `0` follows `/`.
 pub(crate) const ROOT_END: &[u8] = b"autoradio0";
-/// Leases of cluster-wide jobs: theirs to fill.
+/// The prefix of cluster-wide jobs. Each job defines its own keys, and `apply` does not validate them.
 const JOBS_PREFIX: &str = "autoradio/jobs/";
 
-/// Whose key it is.
+/// What a key stores. `Foreign` is any key outside `autoradio/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Foreign,
@@ -28,11 +29,11 @@ pub(crate) enum Kind {
     Member,
     /// The transcoding of a mount; `None` for another job.
     Job(Option<MountName>),
-    /// `None` for one of a later version.
+    /// `None` for a setting of a later version.
     Setting(Option<Setting>),
 }
 
-/// What a key below `autoradio/` means.
+/// Classifies a key. Fails for an invalid key below `autoradio/`.
 pub(crate) fn kind(key: &[u8]) -> Result<Kind, Refusal> {
     if !key.starts_with(ROOT.as_bytes()) {
         return Ok(Kind::Foreign);
@@ -54,7 +55,7 @@ pub(crate) fn kind(key: &[u8]) -> Result<Kind, Refusal> {
 }
 
 /// Whether an event changes the cluster's configuration or its files. Claims and other leased keys do not count, nor do the
-/// pieces of an upload, which ends by writing a name.
+/// chunks of an upload, which ends by writing a name.
 #[must_use]
 pub fn changes_configuration(event: &Event) -> bool {
     [ROOT, NAMES, RENDITIONS].iter().any(|prefix| event.kv.key.starts_with(prefix.as_bytes()))
@@ -65,7 +66,7 @@ pub fn changes_configuration(event: &Event) -> bool {
 /// Checks a put.
 pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
     match kind(key)? {
-        // What a mount or a setting may be is asked before it is proposed (`check_values`).
+        // The values of mounts and settings are validated before they are proposed (`check_values`).
         Kind::Setting(_) if lease != 0 => Err(invalid(key, "what all nodes share must not end with a lease")),
         Kind::Foreign | Kind::Job(_) | Kind::Mount(_) | Kind::Setting(_) => Ok(()),
         Kind::Member => {
@@ -87,7 +88,7 @@ pub(crate) fn check_put(store: &Mvcc, key: &[u8], value: &[u8], lease: LeaseId) 
     }
 }
 
-/// Checks a delete of these keys, and names what must go with them.
+/// Checks a delete of these keys, and returns the keys that must be deleted with them.
 pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
     for key in keys.iter().filter(|key| key.starts_with(ROOT.as_bytes())) {
         if kind(key)? == Kind::Member {
@@ -97,7 +98,7 @@ pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
     Ok(with(keys))
 }
 
-/// What must go with these keys, whatever they go by: a source lease with its mount.
+/// The keys that must be deleted together with these: the claim of each mount.
 pub(crate) fn with<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
     let mount = |key: &Bytes| if let Ok(Kind::Mount(mount)) = kind(key) { Some(origin_key(&mount)) } else { None };
     keys.into_iter().filter_map(mount).collect()
@@ -106,3 +107,5 @@ pub(crate) fn with<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> 
 pub(crate) fn invalid(key: &[u8], reason: impl Into<String>) -> Refusal {
     Refusal::Invalid { key: String::from_utf8_lossy(key).into_owned(), reason: reason.into() }
 }
+
+//~ Kind>KeyKind with>dependent_keys

@@ -1,5 +1,5 @@
-//! The state as bytes: a format version, a postcard body, a checksum. It is written and read one key at a time, so that file
-//! content is never in memory all at once.
+//! The snapshot format: a format version, a postcard body and a checksum. It is written and read one key at a time, so
+//! that file content is never all in memory.
 
 mod input;
 
@@ -22,30 +22,32 @@ use crate::{
     mvcc::{Mvcc, Version},
 };
 
-/// The format that this program writes, and the newest that it reads. Members send each other snapshots: a new one is written
-/// from the [`Level`] on at which every member reads it.
+/// The format that this version writes, and the newest that it reads. Members exchange snapshots, so a new format may
+/// only be written from a [`Level`] at which every member can read it.
 const FORMAT: u8 = 5;
 
 /// A snapshot that cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// Written by a newer program.
-    #[error("the snapshot has format {found}, this program reads up to {known}; upgrade autoradio first")]
+    /// A newer version wrote the snapshot.
+    #[error(
+        "the snapshot has format {found}, but this version only reads formats up to {known}; upgrade autoradio first"
+    )]
     Newer {
-        /// The format found.
+        /// The snapshot's format version.
         found: u8,
-        /// The newest format known.
+        /// The newest format that this version reads.
         known: u8,
     },
-    /// Damaged.
+    /// The snapshot is truncated or corrupt.
     #[error("the snapshot is damaged: {0}")]
     Damaged(String),
-    /// Its source failed.
+    /// Reading the snapshot failed.
     #[error("the snapshot cannot be read: {0}")]
     Io(#[from] io::Error),
 }
 
-/// What every format begins with. Each key follows, with its versions.
+/// The header of every format. The keys follow it, each with its versions.
 #[derive(Serialize, Deserialize)]
 struct Head {
     cluster_id: Option<ClusterId>,
@@ -54,34 +56,34 @@ struct Head {
     key_count: usize,
 }
 
-/// What follows the keys in every format.
+/// The section after the keys, in every format.
 #[derive(Serialize, Deserialize)]
 struct Since1 {
     leases: Vec<(LeaseId, i64)>,
     removed: OrdSet<NodeId>,
 }
 
-/// What follows it from format 2 on. Fields are added at the end only, and with a new format.
+/// The section added in format 2. New fields go only at the end, and need a new format.
 #[derive(Default, Serialize, Deserialize)]
 struct Since2 {
     alarms: BTreeSet<Alarm>,
 }
 
-/// What came with format 4.
+/// The section added in format 4.
 #[derive(Default, Serialize, Deserialize)]
 struct Since4 {
     auth: AuthState,
     audit: Audit,
 }
 
-/// What came with format 5.
+/// The section added in format 5.
 #[derive(Default, Serialize, Deserialize)]
 struct Since5 {
     level: Level,
     known: OrdMap<NodeId, Level>,
 }
 
-/// What came with format 3.
+/// The section added in format 3.
 #[derive(Default, Serialize, Deserialize)]
 struct Since3 {
     trust: crate::Trust,
@@ -91,7 +93,7 @@ impl Machine {
     /// Writes the state: a format version first, a checksum last.
     ///
     /// # Errors
-    /// Those of `out`, and of reading file content.
+    /// Writing to `out` fails, or file content cannot be read.
     pub fn write_snapshot(&self, out: &mut dyn Write) -> io::Result<()> {
         self.encode(self.store.len(), out)
     }
@@ -107,7 +109,7 @@ impl Machine {
         bytes
     }
 
-    /// The same without any key: what [`Machine::records`] lack.
+    /// A snapshot without any keys: the part of the state that [`Machine::records`] omits.
     #[must_use]
     pub fn rest_to_snapshot(&self) -> Vec<u8> {
         let mut bytes = Vec::new();

@@ -6,18 +6,18 @@ use crate::{alarm::is_own_key, schema};
 
 /// A range of keys, in etcd's terms: `end` empty for one key, one zero byte for all keys from `start` on.
 ///
-/// The cluster's own keys, below `autoradio/`, are in ranges that begin there and in no other: whoever reads, deletes,
-/// watches, compares or permits all keys means those of clients. etcd keeps what is its own where no range finds it.
+/// The internal keys below `autoradio/` are included only in ranges that start there. A read, delete, watch, comparison
+/// or permission over all keys therefore covers only clients' keys. etcd likewise hides its internal data from ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span<'a> {
     /// The first key.
     pub start: &'a [u8],
-    /// The end, not included; see above.
+    /// The exclusive end, or one of the special values described above.
     pub end: &'a [u8],
 }
 
 impl<'a> Span<'a> {
-    /// Whether a key is in it.
+    /// Whether the span contains a key.
     #[must_use]
     pub fn contains(&self, key: &[u8]) -> bool {
         let inside = match self.end {
@@ -28,7 +28,7 @@ impl<'a> Span<'a> {
         inside && (is_own_key(self.start) || !is_own_key(key))
     }
 
-    /// The one or two ranges without a gap that hold the same keys.
+    /// Splits the span into one or two contiguous ranges that hold the same keys.
     pub fn parts(self) -> impl Iterator<Item = Self> {
         let own = schema::ROOT.as_bytes();
         let reaches = |key: &[u8]| self.end == [0] || self.end > key;
@@ -41,7 +41,8 @@ impl<'a> Span<'a> {
         std::iter::once(first).chain(second)
     }
 
-    /// Of one without a gap. An end below the start makes an empty range, which `BTreeMap::range` would panic on.
+    /// The bounds of a contiguous span. An end below the start gives an empty range, because `BTreeMap::range` would
+    /// panic on it.
     pub(crate) fn bounds(&self) -> (Bound<&'a [u8]>, Bound<&'a [u8]>) {
         let start = Bound::Included(self.start);
         match self.end {
@@ -92,3 +93,5 @@ mod tests {
         }
     }
 }
+
+//~ the_clusters_own_keys_are_in_ranges_that_begin_there_alone>internal_keys_are_only_in_ranges_that_start_there

@@ -1,7 +1,7 @@
-//! Who may become a member: join tokens, and the change of a cluster from plain connections to TLS.
+//! Join tokens, and the migration of a cluster from plaintext connections to TLS.
 //!
-//! None of it stands under a key, so that no client of the etcd API reads it. What is kept of a token is a public key:
-//! it tells who has the token, and gives nobody the token.
+//! This state is not stored under a key, so etcd clients cannot read it. Only a token's public key is stored, which
+//! verifies the holder without revealing the token.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,181 +10,181 @@ use serde::{Deserialize, Serialize};
 
 use crate::{LogIndex, Machine, Member, MemberAdd, NodeId, Refusal, Response, Rules, member};
 
-/// A token's number, random.
+/// A token's random id.
 pub type TokenId = u64;
 
-/// Tokens that are kept, ended ones among them, which are forgotten first.
+/// Maximum number of stored tokens. Used, revoked and expired tokens are evicted to make room.
 const TOKENS_MAX: usize = 128;
 
-/// A token is for a person who is about to use it: a week at most.
+/// The longest lifetime of a token: one week. Tokens are meant to be used soon after they are created.
 pub const TOKEN_TTL_MAX_MS: u64 = 7 * 24 * 3_600 * 1_000;
 
-/// Clocks of nodes differ by less, as certificates have it, too. A token that is to be made later than that was made by a
-/// clock that was wrong, and would be good until then.
+/// Maximum expected clock skew between nodes, as for certificates. A token dated further in the future came from a
+/// wrong clock. It is rejected, because it would otherwise stay valid until that date.
 const CLOCKS_DIFFER_MS: u64 = 24 * 3_600 * 1_000;
 
-/// A command about trust.
+/// A command that manages join tokens or the migration to TLS.
 ///
 /// New variants are added at the end only: entries are encoded by position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrustCommand {
-    /// Make a token valid.
+    /// Create a join token.
     TokenCreate {
-        /// Its number.
+        /// The token's id.
         id: TokenId,
-        /// What its holder's signature is checked with (Ed25519).
+        /// The Ed25519 public key that verifies the holder's signature.
         verify_key: [u8; 32],
-        /// Whether who joins by it stays a learner.
+        /// Whether the joining node stays a learner.
         learner: bool,
         /// The proposer's time, in milliseconds since 1970.
         now_ms: u64,
-        /// When it ends, by the same clock.
+        /// The expiry time, by the same clock.
         ends_ms: u64,
     },
-    /// Make a token invalid.
+    /// Revoke a join token.
     TokenRevoke {
-        /// The token.
+        /// The token's id.
         id: TokenId,
         /// The proposer's time.
         now_ms: u64,
     },
-    /// “Token used, node added”: both or neither.
+    /// Use a token and add its node, atomically.
     Join(TokenJoin),
-    /// A plain cluster begins to change to TLS.
+    /// Start migrating a plaintext cluster to TLS.
     BeginTls {
-        /// The certificate of the CA that was made for it (DER).
+        /// The certificate of the new CA (DER).
         ca: Bytes,
-        /// The node that has the CA's key first.
+        /// The node that initially holds the CA key.
         holder: NodeId,
     },
-    /// All members speak TLS: plain connections are refused from now on.
+    /// Finish the migration. All members use TLS, and plaintext connections are rejected from now on.
     EndTls {
-        /// The CA that they have their certificates from.
+        /// The CA that issued the members' certificates.
         ca: Bytes,
     },
 }
 
-/// A node that joins by a token. Its signature was checked before.
+/// A request to join with a token. Its signature has already been verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenJoin {
-    /// The token.
+    /// The token's id.
     pub token: TokenId,
-    /// Hash of the node's public key: the same node that asks again gets the same answer.
+    /// The hash of the node's public key, so that a retry by the same node gets the same response.
     pub key_hash: [u8; 32],
     /// The proposer's time, in milliseconds since 1970.
     pub now_ms: u64,
-    /// The member to be.
+    /// The member to add.
     pub add: MemberAdd,
 }
 
-/// A join token as it is kept.
+/// A stored join token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
-    /// What its holder's signature is checked with.
+    /// The public key that verifies the holder's signature.
     pub verify_key: [u8; 32],
-    /// Whether who joins by it stays a learner.
+    /// Whether the joining node stays a learner.
     pub learner: bool,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time, in milliseconds since 1970.
     pub made_ms: u64,
-    /// When it ends.
+    /// The expiry time, in milliseconds since 1970.
     pub ends_ms: u64,
-    /// What became of it.
+    /// Whether the token has been used or revoked.
     pub state: TokenState,
 }
 
-/// What became of a token.
+/// The state of a join token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenState {
-    /// Nobody has used it.
+    /// Neither used nor revoked. The token may have expired.
     Open,
-    /// Used.
+    /// A node has joined with the token.
     Used {
-        /// By this node.
+        /// The id of the node that joined.
         node: NodeId,
-        /// Which was to be named so.
+        /// The name that the node requested.
         name: String,
-        /// With this public key's hash.
+        /// The hash of the node's public key.
         key_hash: [u8; 32],
-        /// At this time.
+        /// When the node joined.
         at_ms: u64,
     },
-    /// Revoked at this time.
+    /// The token was revoked.
     Revoked {
-        /// When.
+        /// When the token was revoked.
         at_ms: u64,
     },
 }
 
-/// A change from plain to TLS.
+/// The state of a migration from plaintext to TLS.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsChange {
     /// The CA's certificate (DER).
     pub ca: Bytes,
-    /// The node that has the CA's key first.
+    /// The node that initially holds the CA key.
     pub holder: NodeId,
-    /// Whether plain connections are refused.
+    /// Whether the migration has finished, so that plaintext connections are rejected.
     pub done: bool,
 }
 
-/// What is kept of trust.
+/// The replicated state of join tokens and of the migration to TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trust {
     /// Join tokens.
     pub tokens: BTreeMap<TokenId, Token>,
-    /// The change to TLS, in a cluster that was founded plain.
+    /// The migration to TLS, in a cluster that was created without it.
     pub change: Option<TlsChange>,
 }
 
-/// Why a command about trust was refused.
+/// Why a [`TrustCommand`] was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum TrustRefusal {
-    /// Not there.
-    #[error("this cluster knows no such join token; make one on a member: radioctl token create")]
+    /// The token does not exist.
+    #[error("this cluster knows no such join token; create one on a member with radioctl token create")]
     TokenUnknown,
-    /// Used.
+    /// The token has already been used.
     #[error(
         "the join token was used {ago_s} s before, by {name}; a token works once: make another with radioctl token create"
     )]
     TokenUsed {
-        /// By whom.
+        /// The name of the node that used the token.
         name: String,
-        /// How long before.
+        /// Seconds since the token was used.
         ago_s: u64,
     },
-    /// Its time is over.
-    #[error("the join token ended {ago_s} s before; make another on a member: radioctl token create")]
+    /// The token has expired.
+    #[error("the join token expired {ago_s} s ago; create a new one on a member with radioctl token create")]
     TokenExpired {
-        /// How long before.
+        /// Seconds since the token expired.
         ago_s: u64,
     },
-    /// Revoked.
-    #[error("the join token was revoked {ago_s} s before; make another on a member: radioctl token create")]
+    /// The token was revoked.
+    #[error("the join token was revoked {ago_s} s ago; create a new one on a member with radioctl token create")]
     TokenRevoked {
-        /// How long before.
+        /// Seconds since the token was revoked.
         ago_s: u64,
     },
-    /// Too many that are open.
+    /// The limit on unused tokens has been reached.
     #[error("there are {TOKENS_MAX} open join tokens; revoke some: radioctl token list, radioctl token revoke ID")]
     TooManyTokens,
-    /// By chance, or a proposal that was repeated.
-    #[error("there is a join token with this number already; try again")]
+    /// The id is in use, because of a collision or a repeated proposal.
+    #[error("a join token with this id already exists; try again")]
     TokenExists,
-    /// Too long, or ended before it began.
-    #[error("a join token lasts up to seven days")]
+    /// The lifetime is too long, or is not positive.
+    #[error("a join token's lifetime must be positive and at most seven days")]
     TokenTtl,
-    /// Twice.
-    #[error("this cluster speaks TLS already")]
+    /// The migration to TLS has already finished.
+    #[error("this cluster already uses TLS")]
     TlsAlready,
-    /// Another CA, or no change.
-    #[error("the change to TLS that was to end is not under way; look again: radioctl cluster secure")]
+    /// No migration with this CA is in progress.
+    #[error("cannot finish the switch to TLS, because it is not in progress; run radioctl cluster secure again")]
     TlsNotBegun,
-    /// Made by a clock that was wrong, or asked about by one.
+    /// The token is dated in the future, so the clock that created or checked it is wrong.
     #[error(
-        "the join token was made {ahead_s} s after now: the clock of the node that made it was wrong, or this one's is; set \
-         it right, and make another: radioctl token create"
+        "the join token is dated {ahead_s} s in the future; fix the clock of this node or of the node that created the token, \
+        then run radioctl token create again"
     )]
     TokenOfTheFuture {
-        /// How long after now.
+        /// Seconds until the token's creation time.
         ahead_s: u64,
     },
 }
@@ -194,10 +194,10 @@ fn ago_s(now_ms: u64, then_ms: u64) -> u64 {
 }
 
 impl Token {
-    /// Whether a node may join by it at a time.
+    /// Checks that the token is usable at `now_ms`.
     ///
     /// # Errors
-    /// Why not.
+    /// The token is used, revoked, expired or dated in the future.
     pub fn check(&self, now_ms: u64) -> Result<(), TrustRefusal> {
         match &self.state {
             TokenState::Used { name, at_ms, .. } => {
@@ -223,7 +223,7 @@ impl Token {
 }
 
 impl Machine {
-    /// Tokens, and the change to TLS.
+    /// The join tokens, and the state of the migration to TLS.
     #[must_use]
     pub fn trust(&self) -> &Trust {
         &self.trust
@@ -244,7 +244,7 @@ impl Machine {
             }
             TrustCommand::TokenRevoke { id, now_ms } => {
                 let token = Arc::make_mut(&mut self.trust).tokens.get_mut(id).ok_or(TrustRefusal::TokenUnknown)?;
-                // One of the future is revoked as any other.
+                // A token dated in the future can be revoked too.
                 token.check((*now_ms).max(token.made_ms))?;
                 token.state = TokenState::Revoked { at_ms: *now_ms };
                 Ok(Response::Done)
@@ -273,7 +273,7 @@ impl Machine {
             && *key_hash == join.key_hash
             && let Some(member) = members.iter().find(|member| member.id == *node && !member.started())
         {
-            // The answer to its first request was lost.
+            // The response to the node's first request was lost.
             return Ok(Response::Member(member.clone()));
         }
         token.check_by(self.rules, join.now_ms)?;
@@ -288,7 +288,7 @@ impl Machine {
             Some(member) => member.clone(),
             None => self.insert_member(index, &MemberAdd { learner, ..join.add.clone() })?,
         };
-        let token = Arc::make_mut(&mut self.trust).tokens.get_mut(&join.token).expect("it was there a moment ago");
+        let token = Arc::make_mut(&mut self.trust).tokens.get_mut(&join.token).expect("the token was found above");
         token.state =
             TokenState::Used { node: member.id, name: name.clone(), key_hash: join.key_hash, at_ms: join.now_ms };
         Ok(Response::Member(member))
@@ -318,3 +318,5 @@ impl From<TrustRefusal> for Refusal {
         Self::Trust(refusal)
     }
 }
+
+//~ CLOCKS_DIFFER_MS>CLOCK_SKEW_MAX_MS carry_out_trust>execute_trust check_by>check_with_rules token_then>stored

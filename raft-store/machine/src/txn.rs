@@ -1,7 +1,7 @@
-//! What can be said of a transaction before it is carried out (etcd's `v3rpc/key.go` and `apply/txn`).
+//! Validates transactions and evaluates their comparisons (etcd's `v3rpc/key.go` and `apply/txn`).
 //!
-//! A request of a megabyte may hold a hundred thousand operations: they are counted first, in one walk through it, and what
-//! is left to compare is a few hundred.
+//! A 1 MB request can hold 100,000 operations. They are counted first, in a single pass, so that the more expensive
+//! checks see only a few hundred.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,12 @@ use crate::{
     span::Span,
 };
 
-/// Comparisons of a transaction, and operations of either of its sides, those of inner transactions counted in. etcd's
-/// `--max-txn-ops` bounds each level alone, so that a few levels make a hundred thousand.
+/// Maximum number of comparisons, and of operations per branch, including those of nested transactions. etcd's
+/// `--max-txn-ops` limits each level separately, which allows 100,000 operations in a few levels.
 pub(crate) const OPS_MAX: usize = 128;
 
 impl TxnRequest {
-    /// Refuses what etcd refuses before it looks at the store. Takes no longer than reading the request does.
+    /// Makes the checks that etcd makes before it reads the store. Takes time linear in the request's size.
     ///
     /// # Errors
     /// [`Refusal`].
@@ -76,7 +76,7 @@ fn check_ops(txn: &TxnRequest) -> Result<(), Refusal> {
     })
 }
 
-/// Refuses puts that contradict themselves.
+/// Rejects a put with an empty key or contradictory fields.
 pub(crate) fn check_put(put: &crate::PutRequest) -> Result<(), Refusal> {
     if put.key.is_empty() {
         return Err(Refusal::EmptyKey);
@@ -90,7 +90,7 @@ pub(crate) fn check_put(put: &crate::PutRequest) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// What operations put and delete.
+/// The keys that a list of operations puts and deletes.
 #[derive(Default)]
 struct Written<'a> {
     puts: BTreeSet<&'a Bytes>,
@@ -113,7 +113,7 @@ fn check_intervals(ops: &[Op], rules: Rules) -> Result<Written<'_>, Refusal> {
     }
     for op in ops {
         let Op::Txn(inner) = op else { continue };
-        // Only one of both branches is carried out: they may write the same keys.
+        // Only one of the two branches runs, so they may write the same keys.
         let (mut either, other) = (check_intervals(&inner.success, rules)?, check_intervals(&inner.failure, rules)?);
         either.puts.extend(other.puts);
         either.puts.into_iter().try_for_each(|key| written.put(key))?;
@@ -163,3 +163,5 @@ fn holds_for(pair: Option<Pair<'_>>, compare: &Compare) -> Result<bool, Refusal>
         CompareResult::NotEqual => order.is_ne(),
     })
 }
+
+//~ Written>WriteSet check_by>check_with_rules

@@ -1,6 +1,6 @@
-//! The value of a key: in memory, or, for the pieces of files, wherever the caller's [`ContentStore`] put it.
+//! The value of a key. It is in memory or, for file chunks, in the caller's [`ContentStore`].
 //!
-//! Where a value is kept is no part of the replicated state: results, hashes and snapshots are the same either way.
+//! A value's location is not part of the replicated state: results, hashes and snapshots are the same either way.
 
 use std::{fmt::Debug, io, ops::Range, sync::Arc};
 
@@ -14,10 +14,10 @@ pub trait ContentStore {
 
 /// Content in a [`ContentStore`]. Dropping it frees its space.
 pub trait StoredContent: Debug + Send + Sync {
-    /// Its length in bytes.
+    /// The content's length in bytes.
     fn length(&self) -> usize;
 
-    /// Reads a range that lies within its length.
+    /// Reads a range, which must lie within the content.
     ///
     /// # Errors
     /// The content cannot be read, or is damaged.
@@ -34,7 +34,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Its length in bytes.
+    /// The value's length in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
         match self {
@@ -43,13 +43,13 @@ impl Value {
         }
     }
 
-    /// Whether it has no bytes.
+    /// Whether the value is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All its bytes.
+    /// Reads the whole value.
     ///
     /// # Errors
     /// See [`StoredContent::read`].
@@ -57,7 +57,7 @@ impl Value {
         self.read(0..self.len())
     }
 
-    /// The part of `range` that lies within its length.
+    /// Reads `range`, clamped to the value's length.
     ///
     /// # Errors
     /// See [`StoredContent::read`].
@@ -70,7 +70,7 @@ impl Value {
         }
     }
 
-    /// Moves it out of memory, if the store takes it.
+    /// Moves the value out of memory, if the store accepts it.
     pub(crate) fn offload(&mut self, store: &dyn ContentStore) {
         if let Self::Resident(bytes) = self
             && let Some(stored) = store.store(bytes)
@@ -86,7 +86,7 @@ impl Default for Value {
     }
 }
 
-/// By content. A value that cannot be read equals no other.
+/// Compares by content. An unreadable value is not equal to any value.
 impl PartialEq for Value {
     fn eq(&self, other: &Self) -> bool {
         self.len() == other.len() && matches!((self.load(), other.load()), (Ok(one), Ok(other)) if one == other)

@@ -1,4 +1,4 @@
-//! Values below `autoradio/`: what may be written is checked where somebody asks for it; `apply` keeps what it does not know.
+//! Validates values below `autoradio/` before they are proposed, and preserves fields that this version does not know.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use crate::{
 };
 
 impl Command {
-    /// Calls `visit` for each put that the command may carry out, on whichever path; stops at the first refusal.
+    /// Calls `visit` for each put in the command, in any branch. Stops at the first error.
     ///
     /// # Errors
-    /// The visitor's.
+    /// The first error from `visit`.
     pub fn each_put(&self, visit: &mut impl FnMut(&PutRequest) -> Result<(), Refusal>) -> Result<(), Refusal> {
         fn of_txn(txn: &TxnRequest, visit: &mut impl FnMut(&PutRequest) -> Result<(), Refusal>) -> Result<(), Refusal> {
             txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
@@ -73,24 +73,24 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     }
 }
 
-/// An object's members by name: written in the same order whatever version knows which of them.
+/// A JSON object with sorted fields, so that every version writes them in the same order.
 pub(crate) type Object = BTreeMap<String, Value>;
 
 pub(crate) fn object(value: &impl Serialize) -> Object {
-    let value = serde_json::to_value(value).expect("it is plain data");
-    Object::deserialize(value).expect("it is an object")
+    let value = serde_json::to_value(value).expect("plain data always serializes");
+    Object::deserialize(value).expect("a struct serializes to an object")
 }
 
 fn bytes(object: &Object) -> Bytes {
-    serde_json::to_vec(object).expect("it is plain data").into()
+    serde_json::to_vec(object).expect("plain data always serializes").into()
 }
 
-/// Plain data as the JSON that every version writes.
+/// Serializes a struct to the canonical JSON that every version writes.
 pub(crate) fn json(value: &impl Serialize) -> Bytes {
     bytes(&object(value))
 }
 
-/// What is stored, with what differs between `before` and `after`; the rest stays as it is, also what is not known here.
+/// Applies the difference between `before` and `after` to `stored`. All other fields are kept, including unknown ones.
 pub(crate) fn changed(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
     let (before, after) = (object(before), object(after));
     let Ok(mut written) = serde_json::from_slice::<Object>(stored) else { return bytes(&after) };
@@ -98,11 +98,12 @@ pub(crate) fn changed(stored: &[u8], before: &impl Serialize, after: &impl Seria
     bytes(&written)
 }
 
-/// The JSON of `after`, plus the fields of `stored` that were lost when it was parsed into `before`. Unlike [`changed`],
+/// The JSON of `after`, plus the fields of `stored` that were lost when it was parsed into `before`. Unlike
+/// [`merge_changes`],
 /// which is a rule of `apply`, this also keeps unknown fields inside an object that changed.
 pub(crate) fn keeping_unknown_fields(stored: &[u8], before: &impl Serialize, after: &impl Serialize) -> Bytes {
-    let [before, mut after] =
-        [serde_json::to_value(before), serde_json::to_value(after)].map(|value| value.expect("it is plain data"));
+    let [before, mut after] = [serde_json::to_value(before), serde_json::to_value(after)]
+        .map(|value| value.expect("plain data always serializes"));
     if let Ok(stored) = serde_json::from_slice(stored) {
         copy_unknown_fields(&stored, &before, &mut after);
     }
@@ -171,7 +172,7 @@ mod tests {
         let before = Member { id: 1, name: "host1".into(), ..Member::default() };
         let mut stored = object(&before);
         stored.insert("colour".into(), "red".into());
-        let Some(Value::Object(public)) = stored.get_mut("public") else { panic!("it has a public face") };
+        let Some(Value::Object(public)) = stored.get_mut("public") else { panic!("`public` is not an object") };
         public.insert("altitude_m".into(), 80.into());
         let stored = bytes(&stored);
         let text = |after: &Member| String::from_utf8(changed(&stored, &before, after).to_vec()).unwrap();
@@ -184,10 +185,12 @@ mod tests {
         assert!(!moved.contains("altitude_m") && moved.contains("colour"), "{moved}");
     }
 
-    /// A dependency of somebody's may switch on that objects keep the order in which they were filled.
+    /// Fails if a dependency enables serde_json's `preserve_order` feature.
     #[test]
     fn names_are_written_in_one_order_on_all_levels() {
         let value = serde_json::json!({"b": {"d": 1, "c": 2}, "a": 3});
         assert_eq!(json(&value), r#"{"a":3,"b":{"c":2,"d":1}}"#);
     }
 }
+
+//~ changed>merge_changes what_a_later_version_wrote_stays>unknown_fields_are_kept names_are_written_in_one_order_on_all_levels>fields_are_sorted_at_every_depth

@@ -9,7 +9,7 @@ use crate::{
     store::{ACCOUNT_KEY, Secrets},
 };
 
-/// What is kept under [`ACCOUNT_KEY`].
+/// The value stored under [`ACCOUNT_KEY`].
 #[derive(Serialize, Deserialize)]
 struct Kept {
     directory: String,
@@ -17,7 +17,7 @@ struct Kept {
     credentials: AccountCredentials,
 }
 
-/// The one that is kept, or a new one where that is with another CA or for another address.
+/// Returns the stored account. Creates a new one if none is stored for this CA and email address.
 pub(super) async fn account(secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Account, Error> {
     let client = tokio::task::spawn_blocking(Client::trusting_the_system).await??;
     let builder = || Account::builder_with_http(Box::new(client.clone()));
@@ -27,12 +27,14 @@ pub(super) async fn account(secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Ac
     {
         return Ok(builder().from_credentials(kept.credentials).await?);
     }
-    // The library panics where it is none.
+    // instant-acme panics on an invalid URI.
     hyper::Uri::try_from(&directory).map_err(instant_acme::Error::from)?;
     let contact = format!("mailto:{email}");
     let new = NewAccount { contact: &[&contact], terms_of_service_agreed: true, only_return_existing: false };
     let (account, credentials) = insist!(builder().create(&new, directory.clone(), None))?;
     secrets.put(ACCOUNT_KEY, &Kept { directory, email, credentials }).await?;
-    tracing::info!(account = account.id(), "an account at the CA was made");
+    tracing::info!(account = account.id(), "created an ACME account");
     Ok(account)
 }
+
+//~ Kept>StoredAccount kept>stored wanted>config

@@ -1,4 +1,4 @@
-//! Requests to the CA, bounded in time and size, which those of the library's own client are not.
+//! An HTTP client for the CA with timeouts and a size limit, which instant-acme's own client lacks.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,26 +16,26 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-/// For a request with its answer.
+/// Covers a request and its response.
 const REQUEST_LIMIT: Duration = Duration::from_secs(40);
-/// For one of the CA's addresses: where IPv6 is broken, IPv4 has its turn.
+/// Applies to each of the CA's addresses, so that IPv4 is tried when IPv6 is broken.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// The largest answer is a chain of a few kilobytes.
+/// The largest real response is a certificate chain of a few kilobytes.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// One connection for each request: there are a dozen in two months.
+/// Opens a connection per request. An order takes about a dozen requests, once every two months.
 #[derive(Clone)]
 pub(super) struct Client(TlsConnector);
 
 impl Client {
-    /// Blocks, for as long as a disk takes.
+    /// Loads the system's CA certificates. Blocks on disk IO.
     pub(super) fn trusting_the_system() -> Result<Self, crate::error::Error> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
-            return Err(Error::Other("this machine trusts none: apt install ca-certificates".into()).into());
+            return Err(Error::Other("no trusted CA certificates found: apt install ca-certificates".into()).into());
         }
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let config =
@@ -45,7 +45,7 @@ impl Client {
 
     async fn ask(self, mut request: Request<BodyWrapper<Bytes>>) -> Result<BytesResponse, Failure> {
         let uri = request.uri().clone();
-        let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https")).ok_or("it is no https:// URL")?;
+        let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https")).ok_or("not an https:// URL")?;
         let host = authority.host().trim_matches(['[', ']']);
         let stream = connect(host, authority.port_u16().unwrap_or(443)).await?;
         let stream = self.0.connect(ServerName::try_from(host.to_owned())?, stream).await?;
@@ -82,7 +82,9 @@ impl HttpClient for Client {
         let (client, uri) = (self.clone(), request.uri().clone());
         Box::pin(async move {
             let answer = timeout(REQUEST_LIMIT, client.ask(request)).await.unwrap_or_else(|late| Err(late.into()));
-            answer.map_err(|error| Error::Other(format!("{uri} cannot be asked: {error}").into()))
+            answer.map_err(|error| Error::Other(format!("request to {uri} failed: {error}").into()))
         })
     }
 }
+
+//~ REQUEST_LIMIT>REQUEST_TIMEOUT CONNECT_LIMIT>CONNECT_TIMEOUT ANSWER_BYTES_MAX>RESPONSE_BYTES_MAX trusting_the_system>with_system_roots ask>send answer>response Failure>BoxError

@@ -1,5 +1,5 @@
-//! ACME (RFC 8555): whoever leads orders a certificate when one is due. An order that is broken off is not taken up again: the next
-//! leader makes its own, with the same account.
+//! ACME (RFC 8555). The leader orders a certificate when one is due. An interrupted order is not resumed: the next
+//! leader starts a new one with the same account.
 
 mod account;
 mod http;
@@ -20,18 +20,18 @@ use crate::{
     store::{self, CERTIFICATE_KEY, Issued, Secrets},
 };
 
-/// How often it is looked whether something is to be done.
+/// How often to check the settings, the leadership and the certificate's expiry.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The first wait after a failure, and the longest: Let's Encrypt forgives five failed validations an hour.
+/// Initial and maximum delay after a failure. Let's Encrypt allows five failed validations per hour.
 const RETRY: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30 * 60));
-/// For a whole order, whose steps have their own limits.
+/// Covers a whole order. Each step also has its own timeout.
 const ORDER_LIMIT: Duration = Duration::from_secs(600);
-/// How often it is tried to store a certificate: a CA gives few for the same names, five a week.
+/// Attempts to store a new certificate. Losing one is costly: a CA issues only five per week for the same names.
 const STORE_TRIES: usize = 10;
-/// Of what a CA says, so much goes into the status.
+/// Maximum length of an error in the status. The text may come from the CA.
 const PROBLEM_CHARS_MAX: usize = 600;
 
-/// What the cluster's settings ask for.
+/// The cluster's ACME settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
     domain: String,
@@ -39,7 +39,7 @@ struct Wanted {
     directory: String,
 }
 
-/// What is this node's to see to.
+/// Returns the ACME settings if this node must renew the certificate: it is the leader, and `acme-email` is set.
 fn wanted(ctx: &Context) -> Option<Wanted> {
     let settings = ctx.view.now().settings.clone();
     (ctx.raft.leads() && !settings.acme_email.is_empty()).then(|| Wanted {
@@ -49,7 +49,7 @@ fn wanted(ctx: &Context) -> Option<Wanted> {
     })
 }
 
-/// Never returns.
+/// Renews the certificate whenever this node is responsible for it. Never returns.
 pub(crate) async fn keep_renewed(ctx: &Context) {
     loop {
         let now = wanted(ctx);
@@ -77,7 +77,7 @@ async fn see_to(ctx: &Context, wanted: &Wanted) {
             Err(error) => {
                 let why: String =
                     error.to_string().chars().filter(|c| !c.is_control()).take(PROBLEM_CHARS_MAX).collect();
-                // No CA was troubled with that, and it is mended by one command.
+                // No backoff: this error is raised before the CA is contacted, and one command fixes it.
                 let wait = if matches!(error, Error::Plain) { RETRY.0 } else { backoff.step() };
                 (Some(format!("no new certificate for HTTPS: {why}")), wait)
             }
@@ -100,7 +100,7 @@ async fn renew_if_due(ctx: &Context, wanted: &Wanted) -> Result<(), Error> {
     if is_good() {
         return store::delete(&ctx.raft, ACME_CHALLENGE_KEY).await;
     }
-    // The leader before may have got one a moment ago.
+    // The previous leader may have just stored a certificate.
     ctx.raft.barrier().await?;
     if is_good() {
         return Ok(());
@@ -114,7 +114,7 @@ async fn renew_if_due(ctx: &Context, wanted: &Wanted) -> Result<(), Error> {
         tries.next().ok_or(error)?;
         sleep(RETRY.0).await;
     }
-    // A failure, so that the next order waits.
+    // If the new certificate is already due for renewal, fail so that the next order backs off.
     is_good().then_some(()).ok_or(Error::DueAlready)
 }
 
@@ -122,3 +122,5 @@ fn is_good(issued: &Issued, wanted: &Wanted, now_s: i64) -> bool {
     (&issued.domain, &issued.directory) == (&wanted.domain, &wanted.directory)
         && issued.certified().is_ok_and(|certified| !lifetime(&certified).is_due(now_s))
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL RETRY>BACKOFF ORDER_LIMIT>ORDER_TIMEOUT STORE_TRIES>STORE_ATTEMPTS Wanted>AcmeConfig wanted#0>active_config wanted#3>config wanted#5>config wanted#11>config see_to>renew_with_retries is_good>is_current

@@ -1,17 +1,19 @@
-//! A CA may refuse any nonce (RFC 8555 §6.5). The library tries three; an order has a dozen requests, and must not fail for one.
+//! Retries after `badNonce`. A CA may reject any nonce (RFC 8555 §6.5). instant-acme makes only three attempts, which
+//! is too few for an order of a dozen requests.
 
 use instant_acme::Error;
 
-/// How often a step is made.
+/// Maximum attempts per step.
 pub(super) const TRIES: usize = 12;
 
-/// Whether the CA said this (RFC 8555 §6.7).
+/// Whether the error is the ACME problem type `name` (RFC 8555 §6.7).
 pub(super) fn is_problem(error: &Error, name: &str) -> bool {
     let Error::Api(problem) = error else { return false };
     problem.r#type.as_deref().and_then(|kind| kind.strip_prefix("urn:ietf:params:acme:error:")) == Some(name)
 }
 
-/// Awaits a step, and again where its nonce was refused. A macro: the future of a closure that lends the order is not known to be `Send`.
+/// Awaits a step, and retries it if the CA rejects the nonce. This is a macro because the compiler cannot prove that
+/// the future of a closure that borrows the order is `Send`.
 macro_rules! insist {
     ($step:expr) => {{
         let mut tries = 1..super::nonce::TRIES;

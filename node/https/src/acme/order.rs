@@ -1,4 +1,4 @@
-//! One order: for the domain and all names below it, proved by DNS-01 in the cluster's own zone.
+//! Orders a certificate for the domain and its wildcard, validated by DNS-01 in the cluster's own zone.
 
 use std::time::Duration;
 
@@ -21,19 +21,20 @@ use crate::{
     store::{self, ACCOUNT_KEY, Issued, Secrets},
 };
 
-/// How the CA is asked whether it is done.
+/// How to poll the CA for the state of an order.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
-/// A certificate that was issued counts against the few of a week: it is asked for so often, with waits between these two.
+/// Attempts to download the certificate. It counts against the CA's weekly limit as soon as it is issued.
 const FETCH_TRIES: u32 = 5;
+/// Initial and maximum delay between those attempts.
 const FETCH_EVERY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
-const NO_DNS: AcmeError = AcmeError::Str("it offers no dns-01 challenge");
+const NO_DNS: AcmeError = AcmeError::Str("no dns-01 challenge was offered");
 
 pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted) -> Result<Issued, Error> {
     let account = account(secrets, wanted).await?;
     let names = [wanted.domain.clone(), format!("*.{}", wanted.domain)].map(Identifier::Dns);
     let new = NewOrder::new(&names);
     let order = insist!(account.new_order(&new));
-    // The second is said of an account that was deactivated (RFC 8555 §7.3.6).
+    // The CA returns `unauthorized` for a deactivated account (RFC 8555 §7.3.6).
     if order.as_ref().is_err_and(|error| is_problem(error, "accountDoesNotExist") || is_problem(error, "unauthorized"))
     {
         store::delete(&ctx.raft, ACCOUNT_KEY).await?;
@@ -61,7 +62,7 @@ pub(super) async fn order(ctx: &Context, secrets: &Secrets<'_>, wanted: &Wanted)
     Ok(Issued { domain: wanted.domain.clone(), directory: wanted.directory.clone(), chain_pem, key_pem })
 }
 
-/// The TXT records that the CA wants to see; none for what it remembers as proved.
+/// Returns the TXT values to publish. Names that the CA has already validated need none.
 async fn challenges(order: &mut Order) -> Result<Vec<String>, AcmeError> {
     let (mut all, mut values) = (order.authorizations(), Vec::new());
     while let Some(mut authorization) = all.next().await.transpose()? {
@@ -72,13 +73,13 @@ async fn challenges(order: &mut Order) -> Result<Vec<String>, AcmeError> {
     Ok(values)
 }
 
-/// Tells the CA that it may look.
+/// Notifies the CA that the challenges are ready for validation.
 async fn declare(order: &mut Order) -> Result<(), AcmeError> {
     let mut all = order.authorizations();
     while let Some(mut authorization) = all.next().await.transpose()? {
         if authorization.status == AuthorizationStatus::Pending {
             let mut challenge = authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?;
-            // The leader before may have declared it.
+            // The previous leader may have marked the challenge as ready.
             if challenge.status == ChallengeStatus::Pending {
                 insist!(challenge.set_ready())?;
             }
@@ -87,7 +88,7 @@ async fn declare(order: &mut Order) -> Result<(), AcmeError> {
     Ok(())
 }
 
-/// What the CA says of the challenge that failed.
+/// Returns the CA's error detail for the failed challenge.
 async fn reason(order: &mut Order) -> Result<String, AcmeError> {
     let mut all = order.authorizations();
     while let Some(mut authorization) = all.next().await.transpose()? {
@@ -96,5 +97,7 @@ async fn reason(order: &mut Order) -> Result<String, AcmeError> {
             return Ok(detail);
         }
     }
-    Ok("it gives no reason".into())
+    Ok("no reason given".into())
 }
+
+//~ FETCH_TRIES>FETCH_ATTEMPTS FETCH_EVERY>FETCH_BACKOFF declare>mark_ready reason>failure_detail wanted>config

@@ -1,4 +1,5 @@
-//! Waits until the zone's name servers give the challenge: the CA asks any of them, and only once.
+//! Waits until all of the zone's name servers serve the challenge, because the CA queries any one of them, and only
+//! once.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -18,18 +19,18 @@ use tokio::{
 
 use crate::error::Error;
 
-/// Resolvers know no other.
+/// Resolvers only use the standard port.
 const PORT: u16 = 53;
-/// How long one that answers without the challenge is waited for.
+/// How long to wait for a server that responds without the challenge.
 const BEHIND_LIMIT: Duration = Duration::from_secs(120);
-/// One that says nothing for so long is passed over, as the CA's resolver will: a dead node must not cost the certificate.
+/// A server that does not respond for this long is skipped, as the CA's resolver will skip it. A dead node must not
+/// block renewal.
 const SILENCE_LIMIT: Duration = Duration::from_secs(10);
-/// For one answer.
+/// Applies to a single query.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-/// Between two questions.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// Returns when each address of each name server gives all `values`, or is silent.
+/// Waits until every address of every name server either serves all `values` or is unreachable.
 pub(super) async fn wait(view: &ClusterView, values: &[String]) -> Result<(), Error> {
     let name = format!("_acme-challenge.{}.", view.settings.domain);
     let mut waits = Vec::new();
@@ -50,7 +51,7 @@ async fn addresses(view: &ClusterView, host: &str) -> Vec<SocketAddr> {
     if let Ok(Ok(found)) = timeout(SILENCE_LIMIT, lookup_host((host, PORT))).await {
         return found.collect();
     }
-    tracing::warn!(host, "a name server has no address; not waited for");
+    tracing::warn!(host, "cannot resolve a name server; not waiting for it to serve the ACME challenge");
     Vec::new()
 }
 
@@ -62,7 +63,10 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
             Some(_) if began.elapsed() >= BEHIND_LIMIT => return Err(Error::Behind(server)),
             Some(_) => heard = Instant::now(),
             None if heard.elapsed() >= SILENCE_LIMIT => {
-                tracing::warn!(server, "a name server does not answer for the zone; not waited for");
+                tracing::warn!(
+                    server,
+                    "a name server does not answer for the zone; not waiting for it to serve the ACME challenge"
+                );
                 return Ok(());
             }
             None => {}
@@ -71,7 +75,7 @@ async fn wait_for(server: String, address: SocketAddr, name: &str, values: &[Str
     }
 }
 
-/// The name's TXT records; `None` where no authoritative answer comes.
+/// Queries the name's TXT records. Returns `None` without an authoritative response.
 async fn ask(server: SocketAddr, name: &str) -> Option<Vec<String>> {
     let mut question = Message::query();
     question.add_query(Query::query(Name::from_ascii(name).ok()?, RecordType::TXT));
@@ -124,3 +128,5 @@ mod tests {
         assert!(asked >= 4, "{asked}");
     }
 }
+
+//~ BEHIND_LIMIT>PROPAGATION_TIMEOUT SILENCE_LIMIT>UNREACHABLE_TIMEOUT ANSWER_LIMIT>RESPONSE_TIMEOUT ASK_EVERY>POLL_INTERVAL heard>last_response ask>query_txt asked>queries a_server_that_is_behind_is_asked_until_it_has_all>lagging_server_is_polled_until_it_has_all_values

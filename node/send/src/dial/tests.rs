@@ -1,4 +1,4 @@
-//! Which node is asked, against servers that respond late, wrongly or not at all.
+//! Tests the choice of node, with servers that respond late, incorrectly or not at all.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::*;
 
 #[derive(Clone, Copy)]
 enum Server {
-    /// Responds after a stall of this many milliseconds, and takes the stream.
+    /// Responds after a stall of this many milliseconds, and accepts the stream.
     Node(u64),
     /// Accepts the request, and closes the connection without a report.
     Lagging,
@@ -50,7 +50,8 @@ impl Server {
     }
 }
 
-/// Dials servers whose host names are their indexes. Returns the one that took the stream, and the number of requests.
+/// Dials servers whose host names are their indexes. Returns the host that accepted the stream, and the number of
+/// requests.
 async fn dial(servers: &[Server], round_trip_ms: u64, is_link_silent: bool) -> (Result<String, Failure>, u64) {
     let (began, mut nodes, mut serving) = (Instant::now(), Vec::new(), FuturesUnordered::new());
     for (index, server) in servers.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What a command changed, in words.
+//! Describes a command's changes for the audit log. These texts are replicated state and must not change.
 
 use autoradio_text::redact;
 
@@ -11,7 +11,7 @@ use crate::{
     schema::{self, Kind},
 };
 
-/// What has to be looked at before a command is carried out: what it changes is in no event.
+/// The changes that produce no events, and so must be described before the command is applied.
 #[derive(Debug)]
 pub(crate) struct Before {
     /// Selects the rule by which secrets are hidden.
@@ -20,7 +20,7 @@ pub(crate) struct Before {
 }
 
 impl Machine {
-    /// What is to be known of a command before it is carried out.
+    /// Captures what the audit log needs from the state before the command.
     pub(crate) fn audit_before(&self, command: &Command) -> Before {
         let changes = match command {
             Command::As(asked) => match &asked.command {
@@ -36,9 +36,9 @@ impl Machine {
 }
 
 impl Audit {
-    /// Writes down what a command did that was carried out.
+    /// Records the changes of a successful command.
     pub(crate) fn carried_out(&mut self, asked: &Asked, before: Before, events: &[Event]) {
-        // Each is worked out only if there is room for it: a command may change a hundred thousand keys.
+        // Describe the changes lazily, because a command may change 100,000 keys.
         let ours = events.iter().filter(|event| is_own_key(&event.kv.key));
         let count = before.changes.len() + ours.clone().count();
         self.record(
@@ -49,7 +49,7 @@ impl Audit {
     }
 }
 
-/// What concerns joining; a node that joined shows as its member.
+/// Describes a change of join tokens or TLS. A join is logged as the creation of a member instead.
 fn trust_change(command: &TrustCommand) -> Option<Change> {
     let (action, target, new) = match command {
         TrustCommand::TokenCreate { id, learner, .. } => {
@@ -68,7 +68,7 @@ fn alarm_change(alarm: Alarm, active: bool) -> Change {
     Change { action: action.into(), target, ..Change::default() }
 }
 
-/// A change of one of our own keys; others are their owners' matter.
+/// Describes a change of an internal key. Clients' keys are not audited.
 fn key_change(level: Level, event: &Event) -> Change {
     let key = &event.kv.key;
     let plain = || String::from_utf8_lossy(key).into_owned();
@@ -125,7 +125,7 @@ fn auth_changes(auth: &Auth, command: &AuthCommand) -> Vec<Change> {
     }
 }
 
-/// What a change of users or roles is about to do, as far as it is a change; tokens are no change of anything.
+/// Describes the change that a command will make to users or roles. Returns `None` for no-ops and for token commands.
 fn auth_change(auth: &Auth, command: &AuthCommand) -> Option<Change> {
     let state = auth.state();
     let roles = |user: &str| state.users.get(user).map(|user| Vec::from_iter(user.roles.clone()).join(", "));
@@ -160,3 +160,5 @@ fn auth_change(auth: &Auth, command: &AuthCommand) -> Option<Change> {
         | AuthCommand::All(_) => None,
     }
 }
+
+//~ Before>PendingAudit carried_out>record_command asked>attributed ours>internal

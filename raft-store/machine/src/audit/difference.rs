@@ -1,11 +1,11 @@
-//! Values for the audit log: only what differs, and no secrets.
+//! Formats old and new values for the audit log, showing only changed fields and no secrets.
 
 use autoradio_text::redact::{self, HIDDEN};
 use serde_json::{Map, Value};
 
 use crate::Level;
 
-/// In place of a secret that was replaced by another.
+/// Shown for a secret whose value has changed.
 const CHANGED: &str = "(hidden, changed)";
 
 /// The names that the audit log of every release so far treats as secret. Replay depends on them, so they must not change.
@@ -33,7 +33,7 @@ fn hide_secrets_before_third_level(value: &mut Value) {
     }
 }
 
-/// Values that are read to be shown: a mount is far smaller, and what is larger is cut off anyway.
+/// Larger values are not parsed. A mount is far smaller, and a large value would be truncated anyway.
 const READ_BYTES_MAX: usize = 64 << 10;
 
 fn object(bytes: &[u8]) -> Option<Map<String, Value>> {
@@ -52,7 +52,8 @@ fn shown(level: Level, fields: Map<String, Value>) -> String {
     value.to_string()
 }
 
-/// What a key held and holds, as far as it differs. What is not JSON may be anything: only its length is told.
+/// Returns the old and new values of the fields that differ. A value that is not JSON may be secret, so only its length
+/// is shown.
 pub(super) fn difference(level: Level, old: Option<&[u8]>, new: Option<&[u8]>) -> (String, String) {
     let length = |bytes: &[u8]| format!("({} bytes)", bytes.len());
     let one = |bytes: &[u8]| object(bytes).map_or_else(|| length(bytes), |fields| shown(level, fields));
@@ -106,3 +107,5 @@ mod tests {
         assert_eq!(difference(Level::KNOWN, Some(b"1"), Some(b"22")), ("(1 bytes)".into(), "(2 bytes)".into()));
     }
 }
+
+//~ shown>render secrets_inside_are_hidden_and_what_is_no_json_is_not_shown>nested_secrets_and_non_json_values_are_hidden only_what_differs_is_shown_and_never_a_secret>only_changed_fields_are_shown_without_secrets

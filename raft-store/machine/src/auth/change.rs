@@ -1,4 +1,4 @@
-//! Changes of users, roles and tokens (etcd's `auth/store.go`). What is refused has changed nothing.
+//! Applies changes of users, roles and tokens (etcd's `auth/store.go`). A rejected change has no effect.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,22 +7,22 @@ use bytes::Bytes;
 use super::{Allowed, Auth, AuthCommand, AuthRefusal, AuthToken, Permission, ROOT, Role, TokenHash, User};
 use crate::LogIndex;
 
-/// Users, and roles. etcd has no bound.
+/// Maximum number of users, and of roles. etcd has no limit.
 const ENTRIES_MAX: usize = 10_000;
-/// Roles of one user: each is asked at each key.
+/// Maximum roles per user. Every permission check visits each of them.
 const USER_ROLES_MAX: usize = 100;
-/// Permissions of one role, which every change of it puts together anew.
+/// Maximum permissions per role. Every change of a role rebuilds its ranges.
 const PERMISSIONS_MAX: usize = 10_000;
-/// Bytes of the keys of all permissions, each with what holds it. They do not count for the store's quota.
+/// Maximum total size of all permissions, which do not count towards the store's quota.
 const PERMISSION_BYTES_MAX: usize = 16 << 20;
-/// What holds a permission.
+/// The overhead counted per permission, besides its keys.
 const PERMISSION_BYTES: usize = 128;
-/// Bytes of a name: as long as a mount's, with what stands before it.
+/// Maximum length of a user or role name: enough for a mount's path with a prefix.
 const NAME_BYTES_MAX: usize = 512;
-/// Tokens at a time; then the one that was not used for the longest ends. etcdctl asks for one with every command, and
-/// they live five minutes: 33 commands a second.
+/// Maximum number of tokens; beyond it, the least recently used one is evicted. etcdctl requests one per command, and
+/// tokens last five minutes, so this allows 33 commands per second.
 const TOKENS_MAX: usize = 10_000;
-/// Changes of one [`AuthCommand::All`].
+/// Maximum number of changes in one [`AuthCommand::All`].
 const ALL_MAX: usize = 64;
 
 type Done = Result<(), AuthRefusal>;
@@ -40,7 +40,7 @@ fn check_room(what: &str, there: usize, max: usize) -> Done {
 }
 
 impl Auth {
-    /// Carries a change out, or refuses it whole.
+    /// Applies a change atomically.
     pub(crate) fn change(&mut self, index: LogIndex, command: &AuthCommand) -> Done {
         let AuthCommand::All(commands) = command else { return self.one(index, command) };
         if commands.len() > ALL_MAX || commands.iter().any(|command| matches!(command, AuthCommand::All(_))) {
@@ -92,7 +92,7 @@ impl Auth {
             }
             AuthCommand::TokensExpired { tokens } => {
                 for (hash, touched) in tokens {
-                    // One that was used meanwhile lives on.
+                    // Keep a token that was used after its expiry was proposed.
                     if self.state.tokens.get(hash).is_some_and(|token| token.touched == *touched) {
                         self.state.tokens.remove(hash);
                     }
@@ -103,8 +103,8 @@ impl Auth {
         }
     }
 
-    /// Counts a change of users and roles.
-    #[allow(clippy::unnecessary_wraps, reason = "it ends what may be refused")]
+    /// Increments the auth revision.
+    #[allow(clippy::unnecessary_wraps, reason = "it is the tail call of fallible changes")]
     fn changed(&mut self) -> Done {
         self.state.revision += 1;
         Ok(())
@@ -117,7 +117,7 @@ impl Auth {
         self.changed()
     }
 
-    /// Does not move the revision, as in etcd.
+    /// Does not increment the auth revision, as in etcd.
     fn enable(&mut self) -> Done {
         if self.state.enabled {
             return Ok(());
@@ -171,7 +171,7 @@ impl Auth {
 
     fn grant_role(&mut self, user: &str, role: &str) -> Done {
         let roles_max = if self.rules.has_limits() { USER_ROLES_MAX } else { usize::MAX };
-        // The role root need not have been added.
+        // The root role can be granted without having been added.
         let is_there = role == ROOT || self.state.roles.contains_key(role);
         let user = self.user_mut(user)?;
         if !is_there {
@@ -243,7 +243,7 @@ impl Auth {
         if !self.state.enabled {
             return Err(AuthRefusal::NotEnabled);
         }
-        // The password may be another by now.
+        // The password may have changed since it was checked.
         if checked_revision != self.state.revision {
             return Err(AuthRefusal::OldRevision);
         }
@@ -260,3 +260,5 @@ impl Auth {
         Ok(())
     }
 }
+
+//~ Done>AuthResult check_room>check_capacity there>count one>change_one changed>bump_revision end_tokens_of>revoke_tokens_of is_there>role_exists place>range_key

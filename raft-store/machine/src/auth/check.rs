@@ -1,5 +1,5 @@
-//! Who may do what (etcd's `auth/store.go` and `apply_auth.go`). Checked in `apply`, with the command itself, so that
-//! what is revoked before a write in the log does not count for it.
+//! Permission checks (etcd's `auth/store.go` and `apply_auth.go`). They run in `apply`, so a write cannot use a
+//! permission that was revoked earlier in the log.
 
 use super::{Auth, AuthRefusal, Credentials, User, Who};
 use crate::{
@@ -8,28 +8,28 @@ use crate::{
     span::Span,
 };
 
-/// What somebody wants to do, besides commands.
+/// An operation to authorize, other than a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a> {
-    /// Anything that a user may, whoever it is.
+    /// An operation that any authenticated user may perform.
     Known,
-    /// Anything that takes the role `root`.
+    /// An operation that requires the role `root`.
     Root,
     /// Read `[key, range_end)`; see [`crate::DeleteRequest::range_end`].
     Read(&'a [u8], &'a [u8]),
     /// Write `[key, range_end)`.
     Write(&'a [u8], &'a [u8]),
-    /// Learn the keys that hang on a lease.
+    /// List the keys attached to a lease.
     LeaseKeys(LeaseId),
-    /// Keep a lease alive, end it, or hang a key on it.
+    /// Renew or revoke a lease, or attach a key to it.
     LeaseChange(LeaseId),
-    /// Learn which leases there are.
+    /// List all leases.
     AllLeases,
-    /// Read a user's roles: its own, or as root.
+    /// Read a user's roles. Allowed for that user and for root.
     User(&'a str),
-    /// Read a role's permissions: of one that the user has, or as root.
+    /// Read a role's permissions. Allowed for users with that role and for root.
     Role(&'a str),
-    /// Carry out a transaction, whichever way it goes, with all inside.
+    /// Run a transaction. Both branches and all nested transactions are checked.
     Txn(&'a TxnRequest),
 }
 
@@ -42,7 +42,7 @@ impl Auth {
         self.state.users.get(name)
     }
 
-    /// Whose permissions are to be looked at: nobody's for those who may do everything.
+    /// Returns the user whose permissions apply, or `None` if the caller may do everything.
     fn bound(&self, who: &Who) -> Result<Option<&User>, Refusal> {
         let name = match who {
             _ if !self.state.enabled => return Ok(None),
@@ -80,7 +80,7 @@ impl Auth {
             _ if !self.state.enabled => Ok(()),
             Who::Trusted { .. } => Ok(()),
             Who::Nobody => Err(denied(AuthRefusal::UserEmpty)),
-            // A certificate's name need not be a user's.
+            // A certificate's common name may not belong to any user.
             Who::User { name, .. } if self.user(name).is_none() => Err(denied(AuthRefusal::Denied)),
             Who::User { .. } => Ok(()),
         }
@@ -88,10 +88,10 @@ impl Auth {
 }
 
 impl Machine {
-    /// Who this is, now.
+    /// Resolves credentials to an identity at the current auth revision.
     ///
     /// # Errors
-    /// `InvalidToken`, where auth is enabled.
+    /// `InvalidToken`, if auth is enabled and the token is unknown.
     pub fn identify(&self, credentials: &Credentials) -> Result<Who, Refusal> {
         let state = &self.auth.state;
         let user = |name: &String| Who::User { name: name.clone(), auth_revision: state.revision };
@@ -99,7 +99,7 @@ impl Machine {
             Credentials::None => Ok(Who::Nobody),
             Credentials::Trusted(name) => Ok(Who::Trusted { name: name.clone() }),
             Credentials::CommonName(name) => Ok(user(name)),
-            // As in etcd: old tokens do no harm when auth was disabled.
+            // As in etcd, tokens are ignored while auth is disabled.
             Credentials::Token(_) if !state.enabled => Ok(Who::Nobody),
             Credentials::Token(hash) => {
                 let token = state.tokens.get(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
@@ -108,7 +108,7 @@ impl Machine {
         }
     }
 
-    /// Refuses what somebody may not do.
+    /// Checks that the caller may perform an operation.
     ///
     /// # Errors
     /// [`AuthRefusal`].
@@ -145,7 +145,7 @@ impl Machine {
         }
     }
 
-    /// Refuses a command that somebody may not have carried out.
+    /// Checks that the caller may run a command.
     ///
     /// # Errors
     /// [`AuthRefusal`].
@@ -159,12 +159,13 @@ impl Machine {
             Command::Txn(txn) => self.permit_txn(who, txn),
             Command::LeaseGrant { .. } => self.auth.known(who),
             Command::LeaseRevoke { id } => self.permit(who, Access::LeaseChange(*id)),
-            // Whatever there is besides, and will be.
+            // All other commands, including future ones, require root.
             _ => self.auth.root(who),
         }
     }
 
-    /// A key may be hung only on a lease that its writer could end: else it would hang on another's mercy.
+    /// A key may only be attached to a lease that its writer could revoke, so that it does not depend on another user's
+    /// lease.
     fn permit_put(&self, who: &Who, put: &PutRequest) -> Result<(), Refusal> {
         self.auth.key_range(who, &put.key, b"", true)?;
         self.permit_keys(who, put.lease, true)?;
@@ -176,7 +177,7 @@ impl Machine {
         if delete.prev_kv { self.auth.key_range(who, &delete.key, &delete.range_end, false) } else { Ok(()) }
     }
 
-    /// Both ways, at every depth.
+    /// Checks both branches, at every depth.
     fn permit_txn(&self, who: &Who, txn: &TxnRequest) -> Result<(), Refusal> {
         if !self.auth.state.enabled {
             return Ok(());
@@ -192,7 +193,7 @@ impl Machine {
         })
     }
 
-    /// All keys of a lease. One that there is not has none.
+    /// Checks access to all keys of a lease. A lease that does not exist has no keys.
     fn permit_keys(&self, who: &Who, id: LeaseId, write: bool) -> Result<(), Refusal> {
         // The first release did not compare root's auth revision here.
         if self.rules == Rules::FirstRelease && self.auth.root(who).is_ok() {
@@ -205,3 +206,5 @@ impl Machine {
         }
     }
 }
+
+//~ Known>Authenticated bound>restricted_user key_range>check_range root#0>check_root known>check_authenticated

@@ -1,4 +1,4 @@
-//! Who asks, and what can be asked of users and roles.
+//! Caller identities, and the commands that change users and roles.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -8,60 +8,60 @@ use crate::Command;
 /// Length of [`TokenHash`].
 pub const TOKEN_HASH_BYTES: usize = 32;
 
-/// A token's SHA-256: tokens themselves are kept nowhere.
+/// A token's SHA-256 hash. Tokens themselves are never stored.
 pub type TokenHash = [u8; TOKEN_HASH_BYTES];
 
-/// What a request brings with it.
+/// The credentials of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Credentials {
-    /// Nothing.
+    /// No credentials.
     #[default]
     None,
-    /// A token.
+    /// The hash of an auth token.
     Token(TokenHash),
-    /// A client certificate that was checked; the common name is a user's.
+    /// The common name of a verified client certificate, which is used as the user name.
     CommonName(String),
-    /// The operating system, or the node itself, vouches for who this is: may do everything.
+    /// A caller that the operating system or the node itself has authenticated. It may do everything.
     Trusted(String),
 }
 
-/// Who asks, when the entry was proposed.
+/// The caller's identity at the time the entry was proposed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Who {
-    /// Somebody without credentials.
+    /// A caller without credentials.
     #[default]
     Nobody,
-    /// A user.
+    /// An authenticated user.
     User {
-        /// Its name.
+        /// The user name.
         name: String,
-        /// The auth revision at which it was known to be this one.
+        /// The auth revision at which the user was identified.
         auth_revision: u64,
     },
-    /// Somebody whom the operating system or the node vouches for.
+    /// A caller that the operating system or the node itself has authenticated.
     Trusted {
-        /// For the audit log.
+        /// The name shown in the audit log.
         name: String,
     },
 }
 
-/// Who asks, from where, and when by the clock of the node that was asked: for permissions and the audit log.
+/// The origin of a request, for permission checks and the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
-    /// Who.
+    /// The caller's identity.
     pub who: Who,
-    /// From where: an address, or a socket.
+    /// The client's address or socket.
     pub from: String,
-    /// Unix time in milliseconds; for people only.
+    /// Unix time in milliseconds, by the clock of the node that received the request. Used only for display.
     pub at_ms: u64,
 }
 
-/// A command that somebody asked for, to be carried out if they may.
+/// A command together with its caller. It is applied only if the caller has permission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asked {
-    /// Who.
+    /// The origin of the request.
     pub caller: Caller,
-    /// What; not itself a [`Command::As`].
+    /// The command to apply. It must not be another [`Command::As`].
     #[serde(deserialize_with = "crate::codec::nested")]
     pub command: Command,
 }
@@ -73,7 +73,7 @@ pub enum PermissionKind {
     Read,
     /// Writing.
     Write,
-    /// Both.
+    /// Reading and writing.
     ReadWrite,
 }
 
@@ -90,7 +90,7 @@ impl PermissionKind {
 /// etcd's `authpb.Permission`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Permission {
-    /// What it allows.
+    /// The access that is granted.
     pub kind: PermissionKind,
     /// The first key.
     pub key: Bytes,
@@ -101,88 +101,90 @@ pub struct Permission {
 /// A change of users, roles and tokens. New variants are added at the end only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuthCommand {
-    /// Demand credentials from now on.
+    /// Require credentials from now on.
     Enable,
-    /// Demand none; all tokens end.
+    /// Stop requiring credentials, and revoke all tokens.
     Disable,
     /// Add a user; see [`crate::User::password_hash`].
     UserAdd {
-        /// Its name.
+        /// The user name.
         name: String,
-        /// Its password's hash.
+        /// The password hash.
         password_hash: Option<String>,
     },
-    /// Delete a user; its tokens end.
+    /// Delete a user and revoke their tokens.
     UserDelete {
-        /// Its name.
+        /// The user name.
         name: String,
     },
-    /// Give a user another password; its tokens end. A user that has none keeps none.
+    /// Change a user's password and revoke their tokens. A certificate-only user does not gain a password.
     UserPassword {
-        /// Its name.
+        /// The user name.
         name: String,
-        /// The new one's hash.
+        /// The hash of the new password.
         password_hash: String,
     },
-    /// Give a user a role.
+    /// Grant a role to a user.
     UserGrant {
-        /// The user.
+        /// The user name.
         user: String,
-        /// The role.
+        /// The role to grant.
         role: String,
     },
-    /// Take a role from a user.
+    /// Revoke a role from a user.
     UserRevoke {
-        /// The user.
+        /// The user name.
         user: String,
-        /// The role.
+        /// The role to revoke.
         role: String,
     },
     /// Add a role.
     RoleAdd {
-        /// Its name.
+        /// The role name.
         role: String,
     },
-    /// Delete a role, and take it from all users.
+    /// Delete a role, and revoke it from all users.
     RoleDelete {
-        /// Its name.
+        /// The role name.
         role: String,
     },
-    /// Give a role a permission, in place of one for the same range.
+    /// Grant a permission to a role, replacing any permission for the same range.
     RoleGrant {
-        /// The role.
+        /// The role name.
         role: String,
-        /// The permission.
+        /// The permission to grant.
         permission: Permission,
     },
-    /// Take a permission from a role.
+    /// Revoke a permission from a role.
     RoleRevoke {
-        /// The role.
+        /// The role name.
         role: String,
         /// The permission's first key.
         key: Bytes,
-        /// Its range end.
+        /// The permission's range end.
         range_end: Bytes,
     },
-    /// A user's password was found right at an auth revision: this token stands for it from now on.
+    /// Issue a token to a user whose password has been verified.
     Authenticate {
-        /// The user.
+        /// The user name.
         user: String,
         /// The token's hash.
         token: TokenHash,
-        /// The auth revision at which the password was looked at.
+        /// The auth revision at which the password was verified.
         checked_revision: u64,
     },
-    /// These tokens were used of late.
+    /// Mark tokens as recently used.
     TokensUsed {
-        /// Their hashes.
+        /// The tokens' hashes.
         tokens: Vec<TokenHash>,
     },
-    /// These tokens were not used for long; each with what [`crate::AuthToken::touched`] was when that was found.
+    /// Remove idle tokens, unless they have been used in the meantime.
     TokensExpired {
-        /// Their hashes.
+        /// Each token's hash, and its [`crate::AuthToken::touched`] when it was found idle.
         tokens: Vec<(TokenHash, u64)>,
     },
-    /// All of these or none; not nested.
+    /// Apply several changes atomically. Cannot be nested.
     All(#[serde(deserialize_with = "crate::codec::nested")] Vec<AuthCommand>),
 }
+
+//~ Who>CallerIdentity Asked>AttributedCommand

@@ -1,8 +1,8 @@
-//! Why auth refused. The texts are etcd's (`rpctypes/error.go`); its clients tell errors apart by them.
+//! Auth errors. The texts are etcd's (`rpctypes/error.go`), because etcd clients match on them.
 
 use serde::{Deserialize, Serialize};
 
-/// Refused by auth.
+/// An auth error. Each variant's comment gives its gRPC status code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum AuthRefusal {
     /// FAILED_PRECONDITION
@@ -14,7 +14,7 @@ pub enum AuthRefusal {
     /// FAILED_PRECONDITION
     #[error("etcdserver: user name already exists")]
     UserExists,
-    /// INVALID_ARGUMENT; also where no credentials were given.
+    /// INVALID_ARGUMENT; also returned for a request without credentials.
     #[error("etcdserver: user name is empty")]
     UserEmpty,
     /// FAILED_PRECONDITION
@@ -53,21 +53,21 @@ pub enum AuthRefusal {
     /// INVALID_ARGUMENT
     #[error("etcdserver: invalid auth management")]
     InvalidManagement,
-    /// INVALID_ARGUMENT; what was asked is looked at anew with what is true now.
+    /// INVALID_ARGUMENT; the request must be authorized again at the current auth revision.
     #[error("etcdserver: revision of auth store is old")]
     OldRevision,
-    /// RESOURCE_EXHAUSTED; ours.
-    #[error("there are {max} {what} already, and there can be no more; delete some first")]
+    /// RESOURCE_EXHAUSTED; not in etcd.
+    #[error("the limit of {max} {what} has been reached; delete some first")]
     Full {
-        /// Of what.
+        /// The limited resource, in the plural.
         what: String,
-        /// How many there can be.
+        /// The limit that was reached.
         max: u64,
     },
-    /// INVALID_ARGUMENT; ours: etcd takes names of any length.
-    #[error("a name of a user or role has at most {max} bytes")]
+    /// INVALID_ARGUMENT; not in etcd, which accepts names of any length.
+    #[error("a user or role name must be at most {max} bytes long")]
     NameTooLong {
-        /// How long it can be.
+        /// The maximum length in bytes.
         max: u64,
     },
     /// UNKNOWN, as etcd sends it.

@@ -1,7 +1,7 @@
-//! What the store does differently for the pieces of files: it erases their old values, and moves the others out of memory.
+//! Special handling of file chunks: the store erases their old values, and moves current values out of memory.
 //!
-//! An erased version keeps its place and its numbers, with an empty value. Watchers therefore still get every event, and
-//! the snapshot format does not change.
+//! An erased version keeps its metadata, with an empty value. Watchers therefore still get every event, and the
+//! snapshot format does not change.
 
 use bytes::Bytes;
 
@@ -20,7 +20,7 @@ impl Mvcc {
         self.erase(replaced.collect());
     }
 
-    /// Erases the content of every piece that was deleted or overwritten earlier.
+    /// Erases the content of every chunk that was deleted or overwritten earlier.
     pub(crate) fn erase_old_content(&mut self) {
         let from = (Bytes::from_static(PIECES.as_bytes()), Revision::MIN);
         let old = self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| is_file_piece(key));
@@ -34,7 +34,7 @@ impl Mvcc {
         }
     }
 
-    /// Whether any piece exists, or was deleted since the last compaction.
+    /// Whether any chunk exists, or was deleted since the last compaction.
     pub(crate) fn has_pieces(&self) -> bool {
         let first = Bytes::from_static(PIECES.as_bytes());
         [&self.live, &self.gone].iter().any(|keys| keys.get_next(&first).is_some_and(|(key, _)| is_file_piece(key)))
@@ -48,3 +48,5 @@ impl Mvcc {
         }
     }
 }
+
+//~ has_pieces>has_chunks pieces>chunks

@@ -13,7 +13,7 @@ static NO_VALUE: Bytes = Bytes::new();
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Version<V = Value> {
     pub(crate) mod_revision: Revision,
-    /// Place among the changes of one revision.
+    /// The index of this change within its revision.
     pub(crate) sub: u32,
     pub(crate) create_revision: Revision,
     pub(crate) version: i64,
@@ -22,25 +22,25 @@ pub(crate) struct Version<V = Value> {
 }
 
 impl<V> Version<V> {
-    /// The same numbers with another value.
+    /// The same metadata with another value.
     pub(crate) fn with<W>(&self, value: Option<W>) -> Version<W> {
         let Self { mod_revision, sub, create_revision, version, lease, .. } = *self;
         Version { mod_revision, sub, create_revision, version, lease, value }
     }
 }
 
-/// A pair as it is stored: to look at, or to make a [`KeyValue`] of.
+/// A borrowed view of a stored key-value pair.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pair<'a> {
     pub(crate) key: &'a Bytes,
     pub(crate) version: &'a Version,
-    /// Always empty for a piece of a file, which may be on disk. Code that handles clients' keys uses `whole_value`.
+    /// Always empty for a file chunk, which may be on disk. Code that handles clients' keys uses `whole_value`.
     pub(crate) value: &'a Bytes,
     pub(crate) whole_value: &'a Value,
 }
 
 impl<'a> Pair<'a> {
-    /// Nothing for a tombstone.
+    /// Returns `None` for a tombstone.
     pub(super) fn of(key: &'a Bytes, version: &'a Version) -> Option<Self> {
         let whole_value = version.value.as_ref()?;
         let value = match whole_value {
@@ -73,3 +73,5 @@ impl From<io::Error> for Refusal {
         Self::ContentUnreadable { reason: error.to_string() }
     }
 }
+
+//~ answer>to_response

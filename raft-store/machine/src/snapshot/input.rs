@@ -8,16 +8,16 @@ use serde::de::DeserializeOwned;
 
 use super::SnapshotError;
 
-/// The least that is read at once.
+/// The minimum size of one read.
 const READ_BYTES: usize = 64 << 10;
 const CHECKSUM_BYTES: usize = 4;
 
 pub(super) struct Input<'a> {
     source: &'a mut dyn Read,
     buffer: Vec<u8>,
-    /// How much of the buffer is decoded.
+    /// The number of bytes of `buffer` that have been decoded.
     position: usize,
-    /// Of all that is decoded.
+    /// The checksum of all bytes decoded so far.
     checksum: u32,
 }
 

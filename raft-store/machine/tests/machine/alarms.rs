@@ -12,7 +12,7 @@ fn alarm(member: u64, kind: AlarmKind) -> Alarm {
 }
 
 fn set(run: &mut Run, alarm: Alarm, active: bool) -> Option<Alarm> {
-    let Response::Alarm(changed) = run.ok(Command::Alarm { alarm, active }) else { panic!("another answer") };
+    let Response::Alarm(changed) = run.ok(Command::Alarm { alarm, active }) else { panic!("unexpected response") };
     changed
 }
 
@@ -23,7 +23,7 @@ fn alarms_are_raised_once_listed_and_disarmed_and_are_in_snapshots() {
     let mut run = cluster();
     let (full, bad) = (alarm(1, AlarmKind::NoSpace), alarm(2, AlarmKind::Corrupt));
     assert_eq!(set(&mut run, full, true), Some(full));
-    assert_eq!(set(&mut run, full, true), None, "it stands already");
+    assert_eq!(set(&mut run, full, true), None, "the alarm is already active");
     assert_eq!(set(&mut run, bad, true), Some(bad));
     assert_eq!(run.machine.alarms(), [full, bad]);
     let again = Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
@@ -44,7 +44,7 @@ fn without_space_nothing_is_added_but_what_is_the_clusters_own() {
     assert_eq!(refused(&mut run, txn(vec![], vec![Op::Put(put("b", ""))], vec![])), Refusal::NoSpace);
     let mixed = vec![Op::Put(put("autoradio/mounts/a", MOUNT)), Op::Put(put("b", ""))];
     assert_eq!(refused(&mut run, txn(vec![], mixed, vec![])), Refusal::NoSpace);
-    // Own keys, deletes and compactions go on.
+    // Internal keys, deletes and compactions are still allowed.
     run.ok(Command::Put(put("autoradio/mounts/a", MOUNT)));
     run.ok(Command::NodeLease { ttl_s: 10 });
     run.ok(txn(vec![], vec![Op::Delete(delete("a", ""))], vec![]));
@@ -93,9 +93,9 @@ fn the_first_command_beyond_the_quota_raises_the_alarm() {
     assert_eq!(run.machine.admit(&own, quota), Admission::Admitted);
     assert_eq!(run.machine.admit(&own, 0), Admission::Admitted);
     set(&mut run, alarm(1, AlarmKind::NoSpace), true);
-    assert_eq!(run.machine.admit(&fill, quota), Admission::Refused, "it stands already");
+    assert_eq!(run.machine.admit(&fill, quota), Admission::Refused, "the alarm is already active");
     assert_eq!(run.machine.admit(&Command::Delete(delete("a", "")), 0), Admission::Admitted);
-    // The reserve has an end, too.
+    // The reserve is limited too.
     let large = "x".repeat(usize::try_from(OWN_RESERVE_BYTES).unwrap());
     assert_eq!(run.machine.admit(&Command::Put(put("autoradio/jobs/a", &large)), 0), Admission::Refused);
     assert_eq!(run.machine.admit(&Command::Put(put("b", "")), u64::MAX), Admission::Admitted, "no quota at all");
@@ -117,7 +117,7 @@ fn compaction_gives_space_back_and_what_lives_stays_counted() {
 }
 
 proptest! {
-    /// The running totals are what is counted anew when a snapshot is read; refused transactions leave no trace.
+    /// The running totals equal those recomputed from a snapshot, and rejected transactions do not affect them.
     #[test]
     fn totals_are_kept_right(ops in prop::collection::vec((0..6u8, 0..4u8, 0..40usize), 1..60)) {
         let mut run = Run::default();
@@ -127,7 +127,7 @@ proptest! {
                 0 | 1 => run.apply(Command::Put(put(&key, &value))),
                 2 => run.apply(Command::Delete(delete(&key, "9"))),
                 3 => run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Delete(delete("5", "9"))], vec![])),
-                // Refused when the first put has been made.
+                // Rejected after the first put has been made.
                 4 => {
                     let hung = autoradio_machine::PutRequest { lease: 77, ..put("z", "") };
                     run.apply(txn(vec![], vec![Op::Put(put(&key, &value)), Op::Put(hung)], vec![]))
@@ -137,8 +137,10 @@ proptest! {
                     run.apply(Command::Compact { revision })
                 }
             };
-            let again = Machine::from_snapshot(&run.machine.to_snapshot()).expect("it was just written");
+            let again = Machine::from_snapshot(&run.machine.to_snapshot()).expect("the snapshot was just written");
             prop_assert_eq!(again.size(), run.machine.size());
         }
     }
 }
+
+//~ without_space_nothing_is_added_but_what_is_the_clusters_own>nospace_alarm_allows_only_internal_writes while_members_differ_clients_change_nothing_and_leases_run_out>corrupt_alarm_blocks_client_writes_but_not_lease_expiry compaction_gives_space_back_and_what_lives_stays_counted>compaction_frees_space_and_live_keys_stay_counted totals_are_kept_right>running_totals_match_a_recount hung>leased

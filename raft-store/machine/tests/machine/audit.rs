@@ -32,10 +32,10 @@ fn changes_are_written_down_with_who_where_and_when_and_no_secret() {
     assert_eq!(newest(&run).action, "mount deleted");
     let text = format!("{:?}", run.machine.audit().collect::<Vec<_>>());
     assert!(!text.contains("argon2"), "{text}");
-    // Members, whoever changes them.
+    // Changes of members are audited too.
     run.ok(by("anna", 7, Command::MemberRemove { id: 2 }));
     assert_eq!(newest(&run).action, "member deleted");
-    // What is refused, what is others', and what nodes do by themselves is not in it.
+    // Rejected commands, clients' keys and nodes' own commands are not audited.
     let entries = run.machine.audit().count();
     assert!(run.apply(by("anna", 8, Command::Put(put("autoradio/elsewhere", "{}")))).result.is_err());
     run.ok(by("anna", 8, Command::Put(put("theirs", "x"))));
@@ -89,7 +89,7 @@ fn the_log_is_bounded_in_entries_and_in_each() {
     run.ok(by(&"é".repeat(10_000), 0, Command::Put(put("autoradio/jobs/a", &format!(r#"{{"a":"{job}"}}"#)))));
     let entry = newest(&run);
     assert!(entry.new.len() < 1_100 && entry.who.len() < 1_100, "{}", entry.new.len());
-    // One command does not push all others out.
+    // One command cannot evict all other entries.
     for n in 0..200 {
         run.ok(Command::Put(put(&format!("autoradio/jobs/b{n}"), "x")));
     }
@@ -98,7 +98,7 @@ fn the_log_is_bounded_in_entries_and_in_each() {
     assert_eq!(newest(&run).seq, 1_200 + 1 + 51);
 }
 
-/// One command by way of a node whose clock said 2099 dated all that came after it.
+/// A command from a node whose clock shows 2099 must not set the time of later entries.
 #[test]
 fn one_wrong_clock_dates_one_entry() {
     let mut run = cluster();
@@ -114,7 +114,7 @@ fn one_wrong_clock_dates_one_entry() {
     assert_eq!(at(now), now);
     assert_eq!(at(year_2099), year_2099);
     assert_eq!(at(now + 5_000), now + 5_000);
-    assert_eq!(at(now + 2_000), now + 5_000, "clocks that differ a little make no disorder");
+    assert_eq!(at(now + 2_000), now + 5_000, "small clock skew does not reorder entries");
 }
 
 /// The exact texts are replicated state: every version must write them at these levels.
@@ -154,3 +154,5 @@ fn a_setting_of_the_fourth_level_is_an_unknown_key_below_it() {
     };
     assert_eq!([Level::THIRD, Level::FOURTH].map(&mut action_at), ["key created", "setting changed"]);
 }
+
+//~ changes_are_written_down_with_who_where_and_when_and_no_secret>changes_are_audited_with_caller_and_time_but_no_secrets users_and_roles_are_written_down_without_hashes>users_and_roles_are_audited_without_hashes the_log_is_bounded_in_entries_and_in_each>entry_count_and_entry_size_are_limited one_wrong_clock_dates_one_entry>wrong_clock_affects_only_one_entry

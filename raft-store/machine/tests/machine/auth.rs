@@ -1,11 +1,11 @@
-//! Users, roles and permissions: etcd's refusals word for word, and its past holes by name.
+//! Users, roles and permissions: etcd's exact error texts, and regression tests for its past vulnerabilities.
 
 use autoradio_machine::*;
 use proptest::prelude::*;
 
 use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
 
-/// As `user`, who is known as of now.
+/// Wraps a command as sent by `user` at the current auth revision.
 pub(crate) fn by(run: &Run, user: &str, command: Command) -> Command {
     let who = Who::User { name: user.into(), auth_revision: run.machine.auth_revision() };
     asked(who, command)
@@ -32,7 +32,7 @@ pub(crate) fn role(role: &str) -> AuthCommand {
     AuthCommand::RoleAdd { role: role.into() }
 }
 
-/// Auth on; `u` reads `[r, s)` and writes `[w, x)`, and does both with `both`.
+/// Enables auth. User `u` may read `[r, s)`, write `[w, x)`, and read and write the key `both`.
 fn guarded() -> Run {
     let mut run = Run::default();
     for command in [
@@ -54,9 +54,9 @@ fn guarded() -> Run {
 fn refusal(run: &mut Run, command: Command) -> String {
     let (revision, before) = (run.machine.revision(), run.machine.to_snapshot());
     let applied = run.apply(command.clone());
-    let Err(refusal) = applied.result else { panic!("{command:?} was carried out") };
+    let Err(refusal) = applied.result else { panic!("{command:?} was accepted") };
     assert_eq!((applied.events, applied.revision), (vec![], revision));
-    assert_eq!(run.machine.to_snapshot(), before, "what is refused changes nothing");
+    assert_eq!(run.machine.to_snapshot(), before, "a rejected command changes nothing");
     refusal.to_string().trim_start_matches("etcdserver: ").to_owned()
 }
 
@@ -166,18 +166,18 @@ fn keys_are_guarded_in_every_command() {
     let holds = |key: &str| compare(key, CompareResult::Equal, CompareTarget::Create(0));
     allowed(&mut run, txn(vec![holds("r1")], vec![Op::Put(put("w", "1"))], vec![Op::Range(get("r", "s"))]));
     denied(&mut run, txn(vec![holds("w1")], vec![], vec![]));
-    // Whichever way it goes.
+    // The branch that is not taken is checked too.
     denied(&mut run, txn(vec![], vec![Op::Put(put("w", ""))], vec![Op::Put(put("z", ""))]));
     let nobody = asked(Who::Nobody, Command::Put(put("w1", "")));
     assert_eq!(refusal(&mut run, nobody), "user name is empty");
     let unknown = by(&run, "ghost", Command::Put(put("w1", "")));
     assert_eq!(refusal(&mut run, unknown), "permission denied");
-    // What makes no sense is said before what is not permitted, as in etcd.
+    // As in etcd, validation errors take precedence over permission errors.
     let nonsense = by(&run, "u", Command::Put(put("", "")));
     assert_eq!(refusal(&mut run, nonsense), "key is not provided");
 }
 
-/// CVE-2026-33343: operations of transactions inside of transactions were not looked at.
+/// CVE-2026-33343: etcd did not check the operations of nested transactions.
 #[test]
 fn cve_2026_33343_nested_transactions_are_guarded_at_every_depth() {
     let mut run = guarded();
@@ -193,7 +193,7 @@ fn cve_2026_33343_nested_transactions_are_guarded_at_every_depth() {
     assert!(run.machine.permit(&user, Access::Txn(&outer)).is_err(), "reads are guarded, too");
 }
 
-/// CVE-2026-73499: a range with an open end was looked at as one key.
+/// CVE-2026-73499: etcd checked an unbounded range as a single key.
 #[test]
 fn cve_2026_73499_an_open_end_takes_an_open_permission() {
     let run = guarded();
@@ -203,8 +203,8 @@ fn cve_2026_73499_an_open_end_takes_an_open_permission() {
     assert!(run.machine.permit(&user, Access::Read(b"r", b"s\0")).is_err());
 }
 
-/// CVE-2026-33413: compaction, members and alarms were open to who had no permission. Whatever there is besides keys and
-/// leases takes root.
+/// CVE-2026-33413: etcd allowed compaction, member and alarm calls without permission. Here, every command except key
+/// and lease operations requires root.
 #[test]
 fn cve_2026_33413_all_other_commands_take_root() {
     let mut run = guarded();
@@ -225,7 +225,7 @@ fn cve_2026_33413_all_other_commands_take_root() {
     run.ok(root);
 }
 
-/// The keys of a lease say what others do (GHSA of 2023), and ending a lease deletes them.
+/// A lease's keys reveal other users' activity (an etcd advisory of 2023), and revoking a lease deletes them.
 #[test]
 fn a_lease_is_guarded_by_the_keys_that_hang_on_it() {
     let mut run = guarded();
@@ -235,7 +235,7 @@ fn a_lease_is_guarded_by_the_keys_that_hang_on_it() {
     run.ok(command);
     let user = Who::User { name: "u".into(), auth_revision: 99 };
     assert!(run.machine.permit(&user, Access::LeaseChange(7)).is_ok());
-    assert!(run.machine.permit(&user, Access::LeaseKeys(7)).is_err(), "it may not read w1");
+    assert!(run.machine.permit(&user, Access::LeaseKeys(7)).is_err(), "the user may not read w1");
     assert!(run.machine.permit(&user, Access::AllLeases).is_err());
     run.ok(Command::Put(PutRequest { lease: 7, ..put("roots", "") }));
     let revoke = by(&run, "u", Command::LeaseRevoke { id: 7 });
@@ -272,11 +272,11 @@ fn tokens_end_with_the_password_the_user_auth_and_time() {
     authenticate(&mut run, "root", 2);
     assert!(valid(&run, 1) && valid(&run, 2) && !valid(&run, 3));
     run.ok(Command::Auth(AuthCommand::UserPassword { name: "u".into(), password_hash: "h".into() }));
-    assert!(!valid(&run, 1) && valid(&run, 2), "another's stays");
+    assert!(!valid(&run, 1) && valid(&run, 2), "another user's token stays valid");
     authenticate(&mut run, "u", 3);
     run.ok(Command::Auth(AuthCommand::UserDelete { name: "u".into() }));
     assert!(!valid(&run, 3));
-    // One that was used meanwhile lives on.
+    // A token that was used in the meantime does not expire.
     let (_, token) = run.machine.auth_tokens().next().unwrap();
     let touched = token.touched;
     run.ok(Command::Auth(AuthCommand::TokensUsed { tokens: vec![hash(2)] }));
@@ -311,7 +311,7 @@ fn tokens_are_bounded_and_the_one_unused_for_longest_goes() {
         }
     }
     assert_eq!(run.machine.auth_tokens().count(), 10_000);
-    assert!(run.machine.identify(&Credentials::Token(hash(0))).is_ok(), "it was used after the next");
+    assert!(run.machine.identify(&Credentials::Token(hash(0))).is_ok(), "token 0 was used more recently than token 1");
     assert!(run.machine.identify(&Credentials::Token(hash(1))).is_err());
 }
 
@@ -366,7 +366,7 @@ fn commands() -> impl Strategy<Value = AuthCommand> {
 }
 
 proptest! {
-    /// A snapshot taken anywhere gives the same state, and enabled auth can always be managed by its root user.
+    /// After any changes, the state survives a snapshot, and the root user has the root role if auth is enabled.
     #[test]
     fn any_changes_leave_a_root_and_a_whole_snapshot(all in prop::collection::vec(commands(), 1..60)) {
         let mut run = cluster();
@@ -383,3 +383,5 @@ proptest! {
         prop_assert_eq!(again, run.machine);
     }
 }
+
+//~ asked>as_caller give>grant_role guarded>with_auth hang>attach the_auth_revision_moves_as_etcds_and_the_stores_does_not>auth_changes_bump_the_auth_revision_only a_lease_is_guarded_by_the_keys_that_hang_on_it>lease_access_requires_access_to_its_keys what_was_judged_by_an_older_state_of_auth_is_refused>stale_auth_revision_is_rejected tokens_end_with_the_password_the_user_auth_and_time>tokens_end_on_password_change_user_deletion_disable_and_expiry tokens_are_bounded_and_the_one_unused_for_longest_goes>least_recently_used_token_is_evicted nobody_asks_in_anothers_name>nested_impersonation_is_rejected any_changes_leave_a_root_and_a_whole_snapshot>random_changes_keep_root_and_survive_a_snapshot refusals_are_etcds_word_for_word>error_texts_match_etcd

@@ -1,4 +1,4 @@
-//! Mounts, members and origins: what may be written, and what policy sees.
+//! Mounts, members and origins: which writes are valid, and how they appear in the catalog.
 
 use std::collections::BTreeMap;
 
@@ -32,20 +32,20 @@ fn a_source_lease_is_claimed_once_overtaken_by_revision_and_given_back_by_epoch(
     let first = run.apply(Command::Txn(claim_origin(&name(), 0, &origin(1), 5)));
     let claim = run.machine.catalog().origins[&name()].clone();
     assert_eq!((claim.epoch, claim.origin.node), (u64::try_from(first.revision).unwrap(), 1));
-    // Who did not see the claim does not get it.
+    // A claimant that has not seen the current claim fails.
     let late = run.ok(Command::Txn(claim_origin(&name(), 0, &origin(2), 6)));
     assert!(matches!(late, Response::Txn { succeeded: false, .. }));
     run.ok(Command::Txn(claim_origin(&name(), first.revision, &origin(2), 6)));
     let next = run.machine.catalog().origins[&name()].clone();
     assert!(next.epoch > claim.epoch && next.origin.node == 2);
-    // The first holder cannot give back what is not its own any more.
+    // The first holder cannot release the second holder's claim.
     run.ok(Command::Txn(release_origin(&name(), claim.epoch)));
     assert_eq!(run.machine.catalog().origins[&name()], next);
     run.ok(Command::LeaseRevoke { id: 6 });
     assert!(run.machine.catalog().origins.is_empty());
 }
 
-/// A mount that hung on a lease left the claim of its source behind, of a mount that was not there any more.
+/// Revoking the lease of a leased mount must not leave its claim behind.
 #[test]
 fn a_claim_goes_with_its_mount_whatever_that_goes_by() {
     let mut run = cluster();
@@ -134,7 +134,7 @@ fn members_come_change_and_go_and_no_id_comes_twice() {
     assert_eq!(run.keys(&get("autoradio/members/", "autoradio/members0")).len(), 3);
     let before = run.machine.revision();
     run.ok(Command::MemberUpdate(update));
-    assert_eq!(run.machine.revision(), before, "nothing new, no new revision");
+    assert_eq!(run.machine.revision(), before, "an update without changes creates no revision");
     let taken = MemberUpdate { id: third.id, name: Some("host1".into()), ..MemberUpdate::default() };
     assert!(matches!(run.apply(Command::MemberUpdate(taken)).result, Err(Refusal::MemberNameExists { .. })));
     let client_urls = Some(vec!["http://host1:2379".to_owned()]);
@@ -167,7 +167,7 @@ fn a_mount_that_was_made_anew_is_told_from_the_one_before() {
     };
     let create = || Command::Put(put("autoradio/mounts/live.ogg", MOUNT));
     let first = created(create());
-    assert_eq!(created(create()), first, "settings that change make no other mount");
+    assert_eq!(created(create()), first, "an update does not recreate the mount");
     assert_eq!(created(Command::Delete(delete("autoradio/mounts/live.ogg", ""))), 0);
     assert!(created(create()) > first);
 }
@@ -195,7 +195,7 @@ fn settings_are_in_the_catalog_in_one_form_and_written_down() {
     assert_eq!(settings(&run), Settings::new());
 }
 
-/// Several mounts are claimed together or not at all, and each can be given back.
+/// Several mounts are claimed atomically, and each can be released separately.
 #[test]
 fn transcoding_is_claimed_whole_and_ends_with_its_lease() {
     let mut run = cluster();
@@ -208,9 +208,11 @@ fn transcoding_is_claimed_whole_and_ends_with_its_lease() {
     };
     let revision = claim(&mut run, [(&a, 0), (&b, 0)]).unwrap();
     assert_eq!(run.machine.catalog().transcoders[&a], Transcoding { node: 1, revision });
-    assert_eq!(claim(&mut run, [(&a, revision), (&b, 0)]), None, "one of them is another's by now");
+    assert_eq!(claim(&mut run, [(&a, revision), (&b, 0)]), None, "the second mount is already claimed");
     run.ok(Command::Txn(release_transcoding([&a], revision)));
     assert!(run.machine.catalog().transcoders.keys().eq([&b]));
     run.ok(Command::LeaseRevoke { id: 5 });
     assert!(run.machine.catalog().transcoders.is_empty());
 }
+
+//~ a_source_lease_is_claimed_once_overtaken_by_revision_and_given_back_by_epoch>claims_are_taken_over_and_released_by_revision a_claim_goes_with_its_mount_whatever_that_goes_by>claim_is_deleted_when_its_mounts_lease_is_revoked what_is_not_right_below_autoradio_is_refused>invalid_internal_writes_are_rejected a_deleted_mount_takes_its_source_lease_along>deleting_a_mount_deletes_its_claim members_come_change_and_go_and_no_id_comes_twice>members_are_added_updated_and_removed_without_reusing_ids a_cluster_is_made_once>cluster_is_initialised_once a_mount_that_was_made_anew_is_told_from_the_one_before>recreated_mount_has_a_new_create_revision a_catalog_from_a_snapshot_is_the_catalog>catalog_survives_a_snapshot settings_are_in_the_catalog_in_one_form_and_written_down>settings_are_normalized_in_the_catalog transcoding_is_claimed_whole_and_ends_with_its_lease>transcoding_claims_are_atomic_and_end_with_their_lease

@@ -1,4 +1,4 @@
-//! What one command may cost: each of these ended or froze every node once, or could have.
+//! Limits on the cost of one command. Without them, each of these cases could crash or stall every node.
 
 use autoradio_machine::{CompareResult as R, CompareTarget as T, *};
 use bytes::Bytes;
@@ -9,24 +9,24 @@ fn nested(success: Vec<Op>) -> Op {
     Op::Txn(TxnRequest { success, ..TxnRequest::default() })
 }
 
-/// One that is refused, and leaves all as it was.
+/// Applies a command that must be rejected without changing the state.
 fn refused(run: &mut Run, command: Command) -> Refusal {
     let before = run.machine.to_snapshot();
     let applied = run.apply(command);
-    assert_eq!((applied.events.len(), run.machine.to_snapshot() == before), (0, true), "it changed something");
-    applied.result.expect_err("it is refused")
+    assert_eq!((applied.events.len(), run.machine.to_snapshot() == before), (0, true), "the command changed the state");
+    applied.result.expect_err("the command is rejected")
 }
 
 #[test]
 fn operations_are_bounded_over_all_levels_together() {
     let mut run = Run::default();
     let range = || Op::Range(get("a", "\0"));
-    // 612 KB of this took 6 GB on each node, and again at each start.
+    // Without the limit, 612 KB of this takes 6 GB of memory on each node, and again at each restart.
     let wide = (0..120).map(|_| nested((0..120).map(|_| range()).collect())).collect();
     assert_eq!(refused(&mut run, txn(vec![], wide, vec![])), Refusal::TooManyOps);
     let deep = (0..7).fold(vec![range()], |ops, _| vec![nested(ops.clone()), nested(ops)]);
     assert_eq!(refused(&mut run, txn(vec![], deep, vec![])), Refusal::TooManyOps);
-    // What etcd takes on one level is taken.
+    // The largest flat transaction that etcd accepts is accepted here too.
     let compares = (0..128).map(|i| compare(&format!("k{i}"), R::Equal, T::Create(0))).collect();
     let puts = |value| (0..128).map(|i| Op::Put(put(&format!("k{i}"), value))).collect::<Vec<_>>();
     assert!(matches!(run.ok(txn(compares, puts("1"), puts("2"))), Response::Txn { succeeded: true, .. }));
@@ -51,7 +51,7 @@ fn what_a_transaction_looks_at_and_answers_is_bounded() {
         assert_eq!(refused(&mut run, many(101, range)), Refusal::TooManyKeys);
         run.ok(many(100, range));
     }
-    // What is deleted counts with what was read before.
+    // Deletes share the budget with earlier reads.
     let Command::Txn(mut reads) = many(100, &counted) else { panic!() };
     reads.success.push(Op::Delete(delete("k", "l")));
     assert_eq!(refused(&mut run, Command::Txn(reads)), Refusal::TooManyKeys);
@@ -59,7 +59,7 @@ fn what_a_transaction_looks_at_and_answers_is_bounded() {
     let compares = |count: usize| txn((0..count).map(|_| same()).collect(), vec![], vec![]);
     assert_eq!(refused(&mut run, compares(101)), Refusal::TooManyKeys);
     run.ok(compares(100));
-    // Transactions that only read need no entry in the log, and cost memory all the same.
+    // Read-only transactions need no log entry, but they still use memory.
     let Command::Txn(reads) = txn(vec![], (0..30).map(|_| Op::Range(all.clone())).collect(), vec![]) else { panic!() };
     assert_eq!(run.machine.read_txn(&reads, Budget::COMMAND), Err(Refusal::AnswerTooLarge));
 }
@@ -93,19 +93,19 @@ fn a_range_is_deleted_in_pieces_where_it_has_too_many_keys() {
     assert_eq!((run.keys(&get("a", "\0")), &rest.key[..]), (vec!["a".to_owned(), "f".to_owned()], &b"f"[..]));
 }
 
-/// Reading a megabyte of transactions inside each other would have run over the stack, on each node, at each start.
+/// Decoding a megabyte of nested transactions would overflow the stack on every node, at every restart.
 #[test]
 fn an_entry_that_nests_without_end_cannot_be_read() {
-    // No comparisons, one operation: a transaction with no comparisons and one operation: …
+    // Each level is a transaction with no comparisons and one operation.
     let mut txns = vec![1, 3];
     txns.extend([0, 1, 3].repeat(300_000));
-    // Each is asked for by nobody, from nowhere, at no time.
+    // Each level is an `As` with an anonymous caller, no address and time 0.
     let mut asked = vec![1];
     asked.extend([14, 0, 0, 0].repeat(300_000));
     let mut alls = vec![1, 13];
     alls.extend([16, 1].repeat(300_000));
     for bytes in [txns, asked, alls] {
-        let error = Command::decode(&bytes).expect_err("it nests too deeply");
+        let error = Command::decode(&bytes).expect_err("the entry is nested too deeply");
         assert!(matches!(error, CodecError::Damaged(_)), "{error}");
     }
     let inner = (0..15).fold(vec![], |ops, _| vec![nested(ops)]);
@@ -113,7 +113,7 @@ fn an_entry_that_nests_without_end_cannot_be_read() {
     assert_eq!(Command::decode(&command.encode()).unwrap(), command);
 }
 
-/// 435 KB of puts and deletes, each of which was compared with each, silenced three nodes for ten seconds.
+/// Comparing 435 KB of puts and deletes pairwise would stall all nodes for ten seconds.
 #[test]
 fn long_keys_are_compared_few_times() {
     let key = |i: usize| Bytes::from([vec![b'k'; 10_000], format!("{i:03}").into_bytes()].concat());
@@ -128,7 +128,8 @@ fn long_keys_are_compared_few_times() {
     assert_eq!(Command::Txn(request).check(), Err(Refusal::DuplicateKey));
 }
 
-/// Keys that were not there yet cost a look each, and none was counted: a transaction could go through a whole store 128 times.
+/// Keys that did not exist at the requested revision must be charged too, or a transaction could scan the whole store
+/// 128 times.
 #[test]
 fn what_is_passed_on_the_way_to_the_past_counts() {
     let mut run = Run::default();
@@ -136,12 +137,12 @@ fn what_is_passed_on_the_way_to_the_past_counts() {
     let then = RangeRequest { revision: 2, ..get("k", "l") };
     let within = |keys| run.machine.range_within(&then, Budget::new(keys, usize::MAX)).map(|found| found.count);
     assert_eq!((within(99), within(100)), (Err(Refusal::TooManyKeys), Ok(1)));
-    // Those that were deleted stand apart, and are passed by nobody who reads what is.
+    // Tombstones are stored separately, so a read at the current revision does not scan them.
     run.ok(Command::Delete(DeleteRequest { prev_kv: false, ..delete("k1", "l") }));
     assert_eq!(run.machine.range_within(&get("k", "l"), Budget::new(1, 100)).unwrap().count, 1);
 }
 
-/// History of a day of a busy application was forgotten by one command, which kept all nodes from anything else for seconds.
+/// Compacting a day of a busy application's history in one command would stall all nodes for seconds.
 #[test]
 fn history_is_forgotten_in_pieces() {
     let mut run = Run::default();
@@ -158,11 +159,12 @@ fn history_is_forgotten_in_pieces() {
         pieces += 1;
     }
     assert!(pieces == 3 && run.machine == whole);
-    // What cannot be is refused as it was asked.
+    // An invalid revision is passed through, so that the command reports the error.
     assert_eq!([wanted, 0, 9_999].map(|revision| run.machine.compaction(revision)), [wanted, 0, 9_999]);
 }
 
-/// Where a range was deleted each revision may have some ten thousand changes, and a window of a thousand was read at once.
+/// A range delete can put tens of thousands of changes in one revision, so a window cannot be a fixed number of
+/// revisions.
 #[test]
 fn a_window_of_history_ends_where_much_changed() {
     let mut run = Run::default();
@@ -180,7 +182,7 @@ fn a_window_of_history_ends_where_much_changed() {
     assert_eq!((windows.len(), windows.iter().sum::<usize>()), (3, 200 * 120), "{windows:?}");
 }
 
-/// Each command asks whether an alarm stands, of members that there never were as well.
+/// Every command scans the alarms, and an alarm may name a member that never existed.
 #[test]
 fn alarms_are_bounded() {
     let mut run = Run::default();
@@ -192,7 +194,8 @@ fn alarms_are_bounded() {
     assert!(raise(1_001).unwrap_err().to_string().contains("1000 alarms"));
 }
 
-/// Permissions are in no quota: some thousand with keys of a megabyte were more than any member has, again at each start.
+/// Permissions do not count towards the quota. A few thousand with 1 MB keys would exhaust every member's memory at
+/// each start.
 #[test]
 fn the_keys_of_permissions_are_bounded_together() {
     let mut run = Run::default();
@@ -206,3 +209,5 @@ fn the_keys_of_permissions_are_bounded_together() {
     assert!((0..15).all(|number| auth(grant(number, 1 << 20)).is_ok()));
     assert!(auth(grant(15, 1 << 20)).is_err() && auth(grant(16, 100)).is_ok());
 }
+
+//~ what_a_transaction_looks_at_and_answers_is_bounded>scanned_keys_and_response_size_are_limited pairs_from_before_are_answers_too>previous_pairs_count_towards_the_response_size a_range_is_deleted_in_pieces_where_it_has_too_many_keys>large_range_is_deleted_in_batches an_entry_that_nests_without_end_cannot_be_read>deeply_nested_entry_is_rejected what_is_passed_on_the_way_to_the_past_counts>historical_read_is_charged_for_keys_that_did_not_exist_yet history_is_forgotten_in_pieces>history_is_compacted_in_batches a_window_of_history_ends_where_much_changed>history_window_ends_early_after_many_changes piece>batch pieces>batches

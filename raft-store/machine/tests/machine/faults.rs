@@ -1,10 +1,10 @@
-//! Past faults of etcd (its robustness suite's table), each as a test.
+//! Regression tests for past etcd bugs, from the table in its robustness test suite.
 
 use autoradio_machine::*;
 
 use crate::{Run, delete, get, put, txn};
 
-/// etcd #17780, #13766: a revision went back.
+/// etcd #17780, #13766: the revision decreased.
 #[test]
 fn the_revision_never_goes_back() {
     let mut run = Run::default();
@@ -25,7 +25,7 @@ fn the_revision_never_goes_back() {
     }
 }
 
-/// etcd #17247: a transaction's events came twice.
+/// etcd #17247: a transaction's events were duplicated.
 #[test]
 fn a_transaction_makes_each_event_once_and_all_of_one_revision() {
     let mut run = Run::default();
@@ -38,7 +38,7 @@ fn a_transaction_makes_each_event_once_and_all_of_one_revision() {
     let seen: Vec<_> = applied.events.iter().map(|e| (&e.kv.key[..], e.kv.mod_revision)).collect();
     assert_eq!(seen, [(&b"b"[..], 3), (b"a", 3), (b"c", 3)]);
     assert_eq!(run.machine.history(b"a", b"\0", 3, 0).unwrap(), applied.events);
-    // The order within the revision outlives a snapshot.
+    // The order within the revision survives a snapshot.
     let again = Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
     assert_eq!(again.history(b"a", b"\0", 3, 0).unwrap(), applied.events);
 }
@@ -53,7 +53,7 @@ fn compaction_keeps_the_delete_event_of_its_own_revision() {
     let events = run.machine.history(b"a", b"", 3, 0).unwrap();
     assert_eq!(events.len(), 1);
     assert_eq!((events[0].kind, events[0].prev_kv.clone()), (EventKind::Delete, None));
-    // The next compaction takes it.
+    // The next compaction removes the tombstone.
     run.ok(Command::Put(put("b", "1")));
     run.ok(Command::Compact { revision: 4 });
     assert_eq!(run.keys(&get("a", "\0")), ["b"]);
@@ -71,7 +71,7 @@ fn a_transaction_that_reads_a_compacted_revision_is_refused_whole() {
     assert_eq!((run.keys(&get("b", "")), run.machine.revision()), (vec![], 5));
 }
 
-/// etcd #14370 and others: members of one history had different stores.
+/// etcd #14370 and others: members with the same log had different stores.
 #[test]
 fn the_hash_is_equal_with_and_without_a_snapshot_between() {
     let (mut one, mut two) = (Run::default(), Run::default());

@@ -31,7 +31,7 @@ fn raise(run: &mut Run, level: Level) {
     run.ok(Command::Raise { to: level });
 }
 
-/// A cluster with one piece, which is attached to lease 5.
+/// A cluster with one file chunk, which is attached to lease 5.
 fn with_piece(level: Level) -> Run {
     let mut run = cluster();
     raise(&mut run, level);
@@ -141,7 +141,7 @@ fn leftovers_of_a_file_are_its_pieces_and_renditions_but_no_other_upload() {
     assert_eq!(run.machine.unused_files().len(), 1, "only the upload is left to the sweep");
 }
 
-/// A content store whose reads fail on demand. Each stored piece holds one reference to the flag.
+/// A content store whose reads fail on demand. Each stored chunk holds one reference to the flag.
 #[derive(Default)]
 struct Store(Arc<AtomicBool>);
 
@@ -220,7 +220,7 @@ fn unreadable_content_is_an_error_and_never_an_empty_value() {
     assert!(run.machine.write_snapshot(&mut io::sink()).is_err());
     assert_eq!(run.keys(&RangeRequest { keys_only: true, ..get(PIECE, "") }), [PIECE]);
     run.ok(Command::LeaseRevoke { id: 5 });
-    assert_eq!(store.pieces(), 0, "deleting a piece does not read it");
+    assert_eq!(store.pieces(), 0, "deleting a chunk does not read it");
 }
 
 #[test]
@@ -232,3 +232,5 @@ fn window_of_history_reads_a_bounded_amount_of_content() {
     let (events, through) = run.machine.history_window(b"\0", b"\0", 1, run.machine.revision()).unwrap();
     assert_eq!((events.len(), through), (4, events[3].kv.mod_revision));
 }
+
+//~ PIECE>CHUNK with_piece>with_chunk pieces>chunks stored_pieces>stored_chunks Stored>StoredChunk erased_piece_has_an_empty_value_in_old_ranges_and_events>erased_chunk_has_an_empty_value_in_old_ranges_and_events leftovers_of_a_file_are_its_pieces_and_renditions_but_no_other_upload>leftovers_of_a_file_are_its_chunks_and_renditions_but_no_other_upload

@@ -1,4 +1,5 @@
-//! An entry of the first release gives the result that it gave there. Each case differs under today's rules.
+//! An entry of the first release must give the same result as it did in that release. Each case differs under today's
+//! rules.
 
 use autoradio_machine::*;
 
@@ -53,7 +54,7 @@ fn rejected_writes_stay_rejected() {
     let many = vec![compare("a", CompareResult::Equal, CompareTarget::Version(0)); 100];
     for command in [
         Command::Put(put("autoradio/cluster/hold", "5s")),
-        // It included the members' keys.
+        // In the first release, this range included the members' keys.
         Command::Delete(delete("\0", "\0")),
         txn(vec![], vec![Op::Delete(delete("a", "autoradio/k")), Op::Put(put("autoradio/jobs/x", ""))], vec![]),
         txn(many, vec![inner(puts(100, "k"))], vec![]),

@@ -1,4 +1,5 @@
-//! The machine from outside: etcd's semantics, its past faults by name, and a simple model to compare with.
+//! Tests of the state machine's public API: etcd's semantics, etcd's past bugs, and a comparison with a reference
+//! model.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 mod alarms;
@@ -48,7 +49,7 @@ fn txn(compare: Vec<Compare>, success: Vec<Op>, failure: Vec<Op>) -> Command {
     Command::Txn(TxnRequest { compare, success, failure })
 }
 
-/// A machine that counts its log itself.
+/// A state machine with its log index.
 #[derive(Default)]
 struct Run {
     machine: Machine,
@@ -58,8 +59,8 @@ struct Run {
 impl Run {
     fn apply(&mut self, command: Command) -> Applied {
         self.index += 1;
-        // As through the log.
-        let command = Command::decode(&command.encode()).expect("what was encoded can be decoded");
+        // Encode and decode the command, as the log does.
+        let command = Command::decode(&command.encode()).expect("an encoded command decodes");
         self.machine.apply(self.index, &command)
     }
 

@@ -1,18 +1,18 @@
-//! etcd's semantics over again, in the simplest way there is: a list of what each revision changed. Every state, event
-//! and answer is worked out from the beginning each time, so that nothing is kept that could be wrong.
+//! A reference model of etcd's semantics. It stores only the changes of each revision, and recomputes every state,
+//! event and response from the start, so that it has no cached state that could be wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::{CompareResult as Res, CompareTarget as Target, *};
 use bytes::Bytes;
 
-/// What a key becomes: a value on a lease, or nothing.
+/// A key with its new value and lease, or `None` for a delete.
 type Change = (Bytes, Option<(Bytes, LeaseId)>);
 
-/// The pairs of one moment, by key.
+/// The key-value pairs at one revision.
 pub(crate) type State = BTreeMap<Bytes, KeyValue>;
 
-/// What the machine may answer: this, or one of these refusals. Which of several reasons is told first is left open.
+/// The expected response, or the acceptable errors. If several errors apply, the machine may return any of them.
 pub(crate) type Expected = Result<Response, Vec<Refusal>>;
 
 /// The model. The changes of revision 2 come first: an empty store has revision 1.
@@ -38,7 +38,7 @@ fn holds(key: &[u8], end: &[u8], found: &[u8]) -> bool {
     }
 }
 
-/// One change of a state.
+/// Applies one change to a state.
 fn change(state: &mut State, revision: Revision, (key, to): &Change) {
     let Some((value, lease)) = to else {
         state.remove(key);
@@ -71,12 +71,12 @@ impl Model {
         self.state_at(self.current())
     }
 
-    /// The keys on a lease.
+    /// The keys attached to a lease.
     pub(crate) fn keys_of(&self, lease: LeaseId) -> Vec<Bytes> {
         self.newest().into_values().filter(|kv| kv.lease == lease).map(|kv| kv.key).collect()
     }
 
-    /// The events of one revision: each key once, in the order of its first change, with what came of it in the end.
+    /// The events of one revision: one per key, in the order of first change, with the key's final value.
     fn events_at(&self, revision: Revision) -> Vec<Event> {
         let (before, after) = (self.state_at(revision - 1), self.state_at(revision));
         let Some(changes) = usize::try_from(revision - 2).ok().and_then(|n| self.revisions.get(n)) else {
@@ -110,7 +110,7 @@ impl Model {
         for revision in from.max(2)..=through.min(self.current()) {
             events.extend(self.events_at(revision).into_iter().filter(|event| holds(key, end, &event.kv.key)).map(
                 |mut event| {
-                    // What was before the compacted revision is gone.
+                    // Values from before the compacted revision are gone.
                     event.prev_kv = event.prev_kv.filter(|_| revision > self.compacted);
                     event
                 },
@@ -135,7 +135,7 @@ impl Model {
         Ok(range_of(&state, request))
     }
 
-    /// Carries a command out; also gives the events that watchers must see of it.
+    /// Applies a command. Also returns the events that watchers must see.
     pub(crate) fn apply(&mut self, command: &Command, answered: Option<&Response>) -> (Expected, Vec<Event>) {
         let mut draft = Draft { model: self, state: self.newest(), before: self.newest(), changes: Vec::new() };
         let expected = match command {
@@ -197,7 +197,7 @@ impl Model {
     }
 }
 
-/// A command on its way: what it has changed, and the state that its later operations see.
+/// A command in progress: its changes so far, and the state that its later operations see.
 struct Draft<'a> {
     model: &'a Model,
     before: State,
@@ -241,7 +241,7 @@ impl Draft<'_> {
         Response::Delete { deleted, prev_kvs: if delete.prev_kv { gone } else { Vec::new() } }
     }
 
-    /// A transaction with all that etcd checks before it writes: all that could be told are gathered.
+    /// Runs a transaction with etcd's validation, and collects every error that applies.
     fn checked_txn(&mut self, txn: &TxnRequest) -> Expected {
         let mut refusals = Vec::new();
         gather_contradictions(txn, &mut refusals);
@@ -256,7 +256,7 @@ impl Draft<'_> {
         }
     }
 
-    /// Comparisons see the state before anything was written, those of inner transactions, too.
+    /// Comparisons see the state before any write, even in nested transactions.
     fn path<'t>(&self, txn: &'t TxnRequest) -> (bool, &'t [Op]) {
         let succeeded = txn.compare.iter().all(|c| compares(&self.before, c));
         (succeeded, if succeeded { &txn.success } else { &txn.failure })
@@ -289,7 +289,7 @@ impl Draft<'_> {
     }
 }
 
-/// Puts that contradict themselves are refused on either path.
+/// Contradictory puts are rejected in either branch.
 fn gather_contradictions(txn: &TxnRequest, refusals: &mut Vec<Refusal>) {
     for op in txn.success.iter().chain(&txn.failure) {
         match op {
@@ -301,8 +301,8 @@ fn gather_contradictions(txn: &TxnRequest, refusals: &mut Vec<Refusal>) {
     }
 }
 
-/// The keys that operations put and delete, out of the few that the test uses; nothing where one is put twice, or put and
-/// deleted. What an inner transaction puts, a later sibling may delete (etcd's `checkIntervals` does not look at that).
+/// The test keys that the operations put and delete; `None` if a key is put twice, or both put and deleted. A later
+/// sibling may delete what a nested transaction puts, because etcd's `checkIntervals` does not check that.
 fn overwrites(ops: &[Op]) -> Option<(BTreeSet<u8>, BTreeSet<u8>)> {
     let all = || b'a'..=b'f';
     let (mut puts, mut deletes) = (BTreeSet::new(), BTreeSet::new());
@@ -330,7 +330,7 @@ fn overwrites(ops: &[Op]) -> Option<(BTreeSet<u8>, BTreeSet<u8>)> {
     Some((puts, deletes))
 }
 
-/// Whether a comparison holds for every key of its range; a key that is not there counts as zeros, and has no value.
+/// Whether a comparison holds for every key of its range. A missing key compares as zeros, and never matches by value.
 fn compares(state: &State, compare: &Compare) -> bool {
     let found: Vec<_> = state.values().filter(|kv| holds(&compare.key, &compare.range_end, &kv.key)).collect();
     let nothing = KeyValue::default();
@@ -358,7 +358,7 @@ fn compares_one(kv: &KeyValue, compare: &Compare) -> bool {
     }
 }
 
-/// What a range finds in a state: all are counted, then filtered, then sorted, then cut off.
+/// Evaluates a range: counts all keys, then filters, sorts and truncates.
 fn range_of(state: &State, r: &RangeRequest) -> RangeResponse {
     let mut kvs: Vec<KeyValue> = state.values().filter(|kv| holds(&r.key, &r.range_end, &kv.key)).cloned().collect();
     let count = i64::try_from(kvs.len()).expect("few keys");
@@ -386,3 +386,5 @@ fn range_of(state: &State, r: &RangeRequest) -> RangeResponse {
     }
     RangeResponse { kvs, more: cut.is_some(), count }
 }
+
+//~ answered>actual

@@ -1,4 +1,4 @@
-//! What a change of a mount needs, and what it keeps.
+//! The rights needed to change a mount, and the fields that a change preserves.
 
 use autoradio_machine::*;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The cluster's own keys, and ranges over everything: clients mean theirs.
+//! A range over all keys covers clients' keys, but not the internal keys below `autoradio/`.
 
 use autoradio_machine::{
     Access, AuthCommand, Command, CompareResult, CompareTarget, EventKind, Op, Permission, PermissionKind, PutRequest,
@@ -9,7 +9,7 @@ use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
 
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$x"}"#;
 
-/// Two members, a mount, and keys of clients on both sides of them.
+/// Two members, a mount, and client keys that sort before and after them.
 fn filled() -> Run {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live", MOUNT)));
@@ -38,7 +38,7 @@ fn a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_
     assert_eq!(run.machine.history(b"autoradio/", b"autoradio0", 2, 0).unwrap().len(), 3);
 }
 
-/// `etcdctl del "" --prefix`, everybody's teardown, was refused whole.
+/// `etcdctl del "" --prefix` is a common teardown command, and must succeed.
 #[test]
 fn a_delete_of_everything_deletes_what_clients_have() {
     let mut run = filled();
@@ -48,7 +48,7 @@ fn a_delete_of_everything_deletes_what_clients_have() {
     assert!(applied.events.len() == 4 && applied.events.iter().all(|event| event.kind == EventKind::Delete));
     assert_eq!(run.keys(&get("autoradio/", "\0")), OWN);
     assert_eq!(run.machine.catalog().mounts.len(), 1);
-    // By name they are what they were: members are not deleted, mounts are.
+    // When internal keys are addressed explicitly, mounts can be deleted but members cannot.
     let refused = run.apply(Command::Delete(delete("autoradio/", "autoradio0"))).result;
     assert!(matches!(refused, Err(Refusal::Invalid { .. })));
     run.ok(Command::Delete(delete("autoradio/mounts/", "autoradio/mounts0")));
@@ -58,14 +58,14 @@ fn a_delete_of_everything_deletes_what_clients_have() {
 #[test]
 fn the_same_holds_in_transactions_and_for_what_they_compare() {
     let mut run = filled();
-    // No client's key has this value, but a mount has another than all have.
+    // All client keys have this value, and the mount does not.
     let all = autoradio_machine::Compare {
         range_end: bytes("\0"),
         ..compare("\0", CompareResult::Equal, CompareTarget::Value(bytes("theirs")))
     };
     let ops = vec![
         Op::Delete(delete("\0", "\0")),
-        // Not what the delete deletes.
+        // This put does not conflict with the delete.
         Op::Put(put("autoradio/mounts/live", &MOUNT.replace("source", "dj"))),
         Op::Range(get("\0", "\0")),
     ];
@@ -95,7 +95,7 @@ fn who_may_have_all_keys_may_have_those_of_clients() {
     let who = Who::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
     let may = |run: &Run, access| run.machine.permit(&who, access).is_ok();
     assert!(may(&run, Access::Write(b"\0", b"\0")) && may(&run, Access::Read(b"a", b"c")));
-    assert!(!may(&run, Access::Read(b"autoradio/mounts/live", b"")), "it holds a password's hash");
+    assert!(!may(&run, Access::Read(b"autoradio/mounts/live", b"")), "a mount holds a password hash");
     assert!(!may(&run, Access::Write(b"autoradio/", b"\0")));
     let own = AuthCommand::RoleGrant { role: "app".into(), permission: permission("autoradio/", "autoradio0") };
     run.ok(Command::Auth(own));
@@ -103,7 +103,7 @@ fn who_may_have_all_keys_may_have_those_of_clients() {
     assert!(run.machine.permit(&who, Access::Write(b"autoradio/", b"\0")).is_ok());
 }
 
-/// A lease's keys go with it, wherever they are; a snapshot knows them, too.
+/// A lease restored from a snapshot has both its internal keys and its client keys.
 #[test]
 fn a_lease_from_a_snapshot_has_all_its_keys() {
     let mut run = filled();
@@ -114,3 +114,5 @@ fn a_lease_from_a_snapshot_has_all_its_keys() {
     run.machine = autoradio_machine::Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
     assert_eq!(run.machine.lease_keys(5).unwrap().len(), 2);
 }
+
+//~ OWN>INTERNAL a_range_over_everything_shows_clients_keys_and_one_of_the_clusters_own_shows_these>full_range_returns_client_keys_and_internal_range_returns_internal_keys a_delete_of_everything_deletes_what_clients_have>full_delete_removes_only_client_keys the_same_holds_in_transactions_and_for_what_they_compare>transactions_and_comparisons_skip_internal_keys who_may_have_all_keys_may_have_those_of_clients>full_permission_covers_only_client_keys

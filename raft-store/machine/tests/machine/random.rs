@@ -1,7 +1,7 @@
-//! Random commands on the machine and on the model: what one answers, the other must, in every detail.
+//! Runs random commands on the machine and on the model, and requires identical results.
 //!
-//! Keys, values, leases and revisions are few and small numbers, so that commands meet, and failures shrink to a
-//! handful of commands that can be read.
+//! Keys, values, leases and revisions come from small sets, so that commands interact and failures shrink to a few
+//! readable commands.
 
 use autoradio_machine::*;
 use bytes::Bytes;
@@ -9,23 +9,23 @@ use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use crate::{Run, model::Model};
 
-/// Commands of one run: enough for some compactions and for leases to come and go.
+/// Commands per run: enough for several compactions, and for leases to be granted and revoked.
 const STEPS: usize = 40;
 
 /// How deep transactions are nested: two levels below the outermost.
 const DEPTH: u32 = 3;
 
-/// What happens to the machine.
+/// One action on the machine.
 #[derive(Clone, Debug)]
 enum Act {
     Command(Command),
-    /// All up to so many revisions ago is compacted.
+    /// Compacts up to this many revisions ago.
     Compact(Revision),
-    /// It is written to a snapshot, and goes on from there.
+    /// Writes a snapshot and continues from it.
     Restart,
 }
 
-/// What happens, and what is read afterwards.
+/// An action, and the reads that follow it.
 #[derive(Clone, Debug)]
 struct Step {
     act: Act,
@@ -37,7 +37,7 @@ fn key() -> impl Strategy<Value = Bytes> {
     select(vec!["a", "b", "c", "d", "e"]).prop_map(Bytes::from)
 }
 
-/// One key mostly; sometimes a range, an empty one too, or all from a key on.
+/// Usually one key; sometimes a range, which may be empty or unbounded.
 fn span() -> impl Strategy<Value = (Bytes, Bytes)> {
     (key(), prop_oneof![3 => Just(""), 2 => select(vec!["b", "c", "d", "f"]), 1 => Just("\0")])
         .prop_map(|(key, end)| (key, end.into()))
@@ -47,12 +47,12 @@ fn value() -> impl Strategy<Value = Bytes> {
     select(vec!["", "1", "2", "3"]).prop_map(Bytes::from)
 }
 
-/// None, one of those that are granted, or one that is not.
+/// No lease, a lease that may have been granted, or one that never is.
 fn lease() -> impl Strategy<Value = LeaseId> {
     prop_oneof![12 => Just(0), 6 => 1..=2i64, 1 => Just(9i64)]
 }
 
-/// Mostly the newest; the past, the compacted past, and the future too.
+/// Usually the newest revision; sometimes a past, compacted or future one.
 fn revision() -> impl Strategy<Value = Revision> {
     let most = i64::try_from(STEPS).expect("a small number");
     prop_oneof![12 => Just(0), 3 => 1..8i64, 2 => 1..most, 1 => Just(-1i64)]
@@ -150,23 +150,23 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     vec(step.prop_map(|(act, read, watch)| Step { act, read, watch }), 1..STEPS)
 }
 
-/// One command on both.
+/// Applies a command to the machine and the model, and compares the results.
 fn both(run: &mut Run, model: &mut Model, command: &Command) -> Result<Vec<Event>, TestCaseError> {
     let applied = run.apply(command.clone());
     let (expected, events) = model.apply(command, applied.result.as_ref().ok());
     match (&applied.result, &expected) {
         (Ok(answer), Ok(wanted)) => prop_assert_eq!(answer, wanted),
         (Err(refusal), Err(reasons)) => {
-            prop_assert!(reasons.contains(refusal), "{:?} is not of {:?}", refusal, reasons)
+            prop_assert!(reasons.contains(refusal), "{:?} is not one of {:?}", refusal, reasons)
         }
-        _ => prop_assert!(false, "{:?}, and by the model {:?}", applied.result, expected),
+        _ => prop_assert!(false, "the machine returned {:?}, the model {:?}", applied.result, expected),
     }
     prop_assert_eq!(&applied.events, &events);
     prop_assert_eq!(applied.revision, model.current());
     Ok(events)
 }
 
-/// What can be read of both.
+/// Compares reads from the machine and the model.
 fn same(run: &Run, model: &Model, step: &Step) -> Result<(), TestCaseError> {
     prop_assert_eq!(run.machine.revision(), model.current());
     prop_assert_eq!(run.machine.compacted_revision(), model.compacted);
@@ -196,7 +196,7 @@ proptest! {
                 }
                 Act::Restart => {
                     let again = Machine::from_snapshot(&run.machine.to_snapshot()).unwrap();
-                    // Before anything was written, the catalog is of no revision yet.
+                    // Before the first write, the catalog has no revision yet.
                     if model.current() > 1 {
                         prop_assert_eq!(&again, &run.machine);
                     }
@@ -208,13 +208,13 @@ proptest! {
             }
             same(&run, &model, step)?;
         }
-        // Every state that is kept can be read,
+        // Every uncompacted revision can be read.
         for revision in model.compacted.max(1)..=model.current() {
             let all = RangeRequest { revision, ..crate::get("\u{1}", "\0") };
             let found = run.machine.range(&all).unwrap();
             prop_assert_eq!(found.kvs, model.state_at(revision).into_values().collect::<Vec<_>>());
         }
-        // and history is what watchers saw, each event once and in order: to the end of what is kept.
+        // The uncompacted history equals the events that watchers saw, each once and in order.
         let kept = |event: &Event| event.kv.mod_revision >= model.compacted;
         let bare = |events: Vec<Event>| events.into_iter().map(|e| (e.kind, e.kv)).collect::<Vec<_>>();
         let history = run.machine.history(b"\x01", b"\0", model.compacted, 0).unwrap();
@@ -231,3 +231,5 @@ proptest! {
         let _ = Mount::from_json(&bytes);
     }
 }
+
+//~ Act>Action both>apply_to_both same>compare_reads the_machine_is_as_the_model>machine_matches_the_model no_bytes_make_it_panic>arbitrary_bytes_cause_no_panic

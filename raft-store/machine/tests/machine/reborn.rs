@@ -1,4 +1,4 @@
-//! A state as the beginning of another cluster.
+//! Starting a new cluster from an existing state.
 
 use autoradio_machine::{
     Command, EventKind, Foreign, KeyValue, Machine, PutRequest, RangeRequest, Record, Refusal, Response, User,
@@ -13,7 +13,7 @@ fn mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not() {
     let mut run = cluster();
     run.ok(Command::Put(put("autoradio/mounts/live.mp3", MOUNT)));
     let lease = |run: &mut Run, command| {
-        let Response::Lease { id, .. } = run.ok(command) else { panic!("another answer") };
+        let Response::Lease { id, .. } = run.ok(command) else { panic!("unexpected response") };
         id
     };
     let node = lease(&mut run, Command::NodeLease { ttl_s: 10 });
@@ -33,10 +33,10 @@ fn mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not() {
     let mut run = Run { machine, index: 1 };
     assert_eq!(run.keys(&get("lock", "")), ["lock"]);
     assert_eq!(run.keys(&get("autoradio/jobs/", "autoradio/jobs0")), [] as [String; 0]);
-    assert!(run.machine.revision() > before + 1_000_000, "no revision is given twice");
+    assert!(run.machine.revision() > before + 1_000_000, "no revision is reused");
     let old = RangeRequest { revision: before, ..get("lock", "") };
     assert!(matches!(run.machine.range(&old), Err(Refusal::Compacted { .. })));
-    // It goes on from there, and is the same from its snapshot.
+    // The new cluster accepts writes, and its state survives a snapshot.
     run.ok(Command::Put(put("lock", "again")));
     assert_eq!(Machine::from_snapshot(&run.machine.to_snapshot()).unwrap(), run.machine);
 }
@@ -60,10 +60,10 @@ fn what_a_real_etcd_had_can_begin_a_cluster_too() {
         record(put, (3, 1), "lock", "held", 7),
         record(put, (4, 0), "gone", "x", 0),
         record(gone, (5, 0), "gone", "", 0),
-        // One transaction put it and deleted it.
+        // One transaction put and deleted this key.
         record(put, (6, 0), "brief", "x", 0),
         record(gone, (6, 1), "brief", "", 0),
-        // Written there while nobody checked it, and what came from here.
+        // Two invalid keys, which etcd does not check, and one valid mount.
         record(put, (7, 0), "autoradio/elsewhere", "x", 0),
         record(put, (7, 1), "autoradio/mounts/bad", "x", 0),
         record(put, (7, 2), "autoradio/mounts/live", MOUNT, 0),
@@ -81,3 +81,5 @@ fn what_a_real_etcd_had_can_begin_a_cluster_too() {
     assert_eq!(run.keys(&get("\0", "\0")), ["a"]);
     assert_eq!(Machine::from_snapshot(&run.machine.to_snapshot()).unwrap(), run.machine);
 }
+
+//~ mounts_and_clients_keys_live_on_and_members_and_source_leases_do_not>mounts_and_client_keys_are_kept_but_members_and_claims_are_not what_a_real_etcd_had_can_begin_a_cluster_too>etcd_data_can_start_a_cluster

@@ -1,7 +1,7 @@
-//! What nodes of all versions must agree on: how each command is encoded, and what it leads to.
+//! Pins what all versions must agree on: each command's encoding and result.
 //!
-//! **A snapshot that changes here means that replicas part in a cluster that is being upgraded.** What is to change hangs on a new
-//! [`Level`] (see `feature_level.rs`), with samples of its own at the end; those that are here stay as they are.
+//! **If this snapshot changes, replicas will diverge during an upgrade.** Gate any change on a new [`Level`] (see
+//! `feature_level.rs`), and append new samples for it. Never change the existing samples.
 
 use autoradio_machine::*;
 
@@ -41,7 +41,7 @@ fn user(command: Command, at_ms: u64) -> Command {
     Command::As(Box::new(Asked { caller, command }))
 }
 
-/// One of each at least, and what is refused too: the refusal is part of what nodes agree on.
+/// At least one sample of each command. Rejected commands are included, because nodes must agree on errors too.
 fn samples() -> Vec<Command> {
     let started = MemberUpdate {
         id: 2,

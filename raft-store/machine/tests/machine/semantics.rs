@@ -1,4 +1,4 @@
-//! etcd's semantics, one by one.
+//! Example-based tests of etcd's semantics.
 
 use autoradio_machine::{CompareResult as R, CompareTarget as T, *};
 
@@ -58,7 +58,7 @@ fn puts_that_keep_value_or_lease() {
     assert_eq!(run.machine.range(&get("a", "")).unwrap().kvs[0].lease, 9);
     let answer = run.ok(Command::Put(PutRequest { prev_kv: true, ..keep }));
     assert!(matches!(answer, Response::Put { prev_kv: Some(kv) } if &kv.value[..] == b"2"));
-    assert_eq!(run.machine.lease_keys(9), Some(vec![]), "a put without a lease takes the key off it");
+    assert_eq!(run.machine.lease_keys(9), Some(vec![]), "a put without a lease detaches the key");
     let both = PutRequest { ignore_value: true, ..put("a", "x") };
     assert_eq!(run.apply(Command::Put(both)).result, Err(Refusal::ValueProvided));
 }
@@ -118,7 +118,7 @@ fn transactions_that_etcd_refuses() {
     let mut both = half("x");
     both.push(nested(half("y")));
     assert_eq!(refused(both), Refusal::TooManyOps);
-    // Both branches of one may write the same key.
+    // The two branches of a transaction may write the same key.
     let either = TxnRequest { success: vec![a()], failure: vec![a()], ..TxnRequest::default() };
     run.ok(txn(vec![], vec![Op::Txn(either)], vec![]));
 }
@@ -178,7 +178,7 @@ fn a_transaction_that_only_reads_needs_no_entry() {
         failure: vec![Op::Put(put("a", "2"))],
     };
     let read = run.machine.read_txn(&request, Budget::COMMAND).unwrap();
-    assert_eq!(run.ok(Command::Txn(request.clone())), read, "as through the log");
+    assert_eq!(run.ok(Command::Txn(request.clone())), read, "the result is the same through the log");
     run.ok(Command::Put(put("a", "2")));
     assert_eq!(run.machine.read_txn(&request, Budget::COMMAND), Err(Refusal::NotReadOnly));
     let future = RangeRequest { revision: 99, ..get("a", "") };
@@ -230,3 +230,5 @@ fn a_member_added_anew_by_the_same_entry_is_another() {
     let Ok(Response::Member(second)) = at_once(Command::MemberAdd(add)) else { panic!() };
     assert_ne!(first.id, second.id);
 }
+
+//~ history_in_windows_is_history_whole>history_windows_add_up_to_the_full_history a_member_added_anew_by_the_same_entry_is_another>member_readded_in_the_same_entry_gets_a_new_id leases_take_their_keys_with_them_in_one_revision>revoking_a_lease_deletes_its_keys_in_one_revision answer>response

@@ -1,4 +1,4 @@
-//! Join tokens: once, in time, by one node.
+//! Join tokens work once, for one node, until they expire.
 
 use autoradio_machine::{
     Command, Machine, Member, MemberAdd, Refusal, Response, TOKEN_TTL_MAX_MS, TokenJoin, TrustCommand, TrustRefusal,
@@ -37,10 +37,10 @@ fn a_token_works_once_and_the_same_node_gets_the_same_answer() {
     let mut run = cluster();
     run.ok(create(5, 1_000, 60_000));
     let member = joined(&mut run, join(5, "host3", 1, 2_000));
-    assert_eq!(joined(&mut run, join(5, "host3", 1, 3_000)), member, "its answer was lost");
+    assert_eq!(joined(&mut run, join(5, "host3", 1, 3_000)), member, "a retry gets the same response");
     let again = refused(&mut run, join(5, "host4", 2, 12_000));
     assert_eq!(again, TrustRefusal::TokenUsed { name: "host3".into(), ago_s: 10 });
-    assert_eq!(run.machine.catalog().members.len(), 3, "who was refused was not added");
+    assert_eq!(run.machine.catalog().members.len(), 3, "the rejected node was not added");
     assert_eq!(refused(&mut run, join(6, "host4", 2, 0)), TrustRefusal::TokenUnknown);
 }
 
@@ -66,7 +66,7 @@ fn late_and_revoked_tokens_are_told_apart() {
     assert_eq!(refused(&mut run, create(7, 1, 0)), TrustRefusal::TokenTtl);
 }
 
-/// A token that was made while a clock said 2099 was good for any node until then.
+/// A token created while a clock showed 2099 must not stay valid until then.
 #[test]
 fn a_token_of_the_future_lets_nobody_in() {
     let mut run = cluster();
@@ -97,7 +97,7 @@ fn tokens_are_bounded_and_ended_ones_make_room() {
     }
     assert_eq!(refused(&mut run, create(1, 1, 60_000)), TrustRefusal::TooManyTokens);
     run.ok(create(1, 60_000, 60_000));
-    assert!(!run.machine.trust().tokens.contains_key(&100), "the oldest made room");
+    assert!(!run.machine.trust().tokens.contains_key(&100), "the oldest token was evicted");
     assert_eq!(refused(&mut run, create(1, 60_000, 60_000)), TrustRefusal::TokenExists);
 }
 
@@ -124,3 +124,5 @@ fn snapshots_keep_it_and_clients_do_not_see_it() {
     assert_eq!(run.keys(&get("\0", "\0")), [] as [String; 0]);
     assert_eq!(run.keys(&get("autoradio/", "\0")), ["autoradio/members/host1", "autoradio/members/host2"]);
 }
+
+//~ who_cannot_be_added_does_not_use_the_token_up>failed_join_does_not_consume_the_token late_and_revoked_tokens_are_told_apart>expired_and_revoked_tokens_have_different_errors a_token_of_the_future_lets_nobody_in>future_dated_token_is_rejected tokens_are_bounded_and_ended_ones_make_room>tokens_are_limited_and_expired_ones_are_evicted snapshots_keep_it_and_clients_do_not_see_it>tokens_survive_a_snapshot_and_are_hidden_from_clients
