@@ -90,6 +90,6 @@ async fn a_token_of_the_future_lets_nobody_in() {
     };
     node.context().raft.propose(Command::Trust(create)).await.unwrap();
     let text = refusal(&one, &secure(dir.path(), "n1"), token).await;
-    assert!(text.contains("after now") && text.contains("radioctl token create"), "{text}");
+    assert!(text.contains("in the future") && text.contains("radioctl token create"), "{text}");
     node.stop().await;
 }

@@ -293,7 +293,7 @@ mod tests {
         hold +5s: give a time, as 30s, 2m or 500ms
         hold 61m: at most 1h
         hold 18446744073709551615m: give a time, as 30s, 2m or 500ms
-        lb-policy fastest: `fastest` is no filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) and no policy (random, weighted, best, least)
+        lb-policy fastest: `fastest` is neither a filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) nor a policy (random, weighted, best, least)
         autopilot perhaps: give true or false
         acme-email a@b,c@d: give one address for mail, as dj@example.org
         acme-directory http://ca: give a URL, as https://ca.example.org/directory

@@ -229,7 +229,7 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     std::fs::write(&short, cluster.radioctl_well(1, &["token", "create", "--ttl", "1ms"])).expect("a token's file");
     // The time of tokens is that of most voters' clocks: with each voter that comes it may be another by some milliseconds.
     std::thread::sleep(Duration::from_secs(1));
-    for (file, words) in [(revoked, "the join token was revoked"), (short, "the join token ended")] {
+    for (file, words) in [(revoked, "the join token was revoked"), (short, "the join token expired")] {
         cluster.start(late, &["join", "host1", "--token-file", file.to_str().expect("a plain path")]);
         assert_eq!(cluster.wait_exit(late), 1);
         assert!(cluster.log(late).contains(words), "{words}: {}", cluster.log(late));

@@ -100,7 +100,9 @@ async fn rest(mut stream: TlsStream<TcpStream>) -> String {
 async fn files_are_read_again_under_a_listener_and_broken_ones_are_told_of() {
     let mut station = Station::start().await;
     std::fs::write(&station.files.key, "nothing").unwrap();
-    let is_told = || health(&station.context().view.now()).problems.concat().contains("HTTPS is not in use");
+    let is_told = || {
+        health(&station.context().view.now()).problems.concat().contains("cannot load the newest certificate for HTTPS")
+    };
     eventually("status tells", async || is_told().then_some(())).await;
     let mounted = create(station.context(), "/live", MountSettings::default()).await;
     let mut sender = source(station.context(), &mounted, "/live", "").await;
