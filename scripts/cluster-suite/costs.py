@@ -1,4 +1,4 @@
-"""The measured costs from which docs/sizing.md is computed.
+"""The measured costs from which docs/operating/sizing.md is computed.
 
 After changing one, run `scripts/bench-cluster sizing --write`.
 """
@@ -28,5 +28,5 @@ HLS_CPU_FACTOR = 1.9
 
 # Not measured. What admission reserves for headers and retransmissions (node/policy/src/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
-# A node keeps this much audio of each mount (docs/limits.md), so a higher bit rate needs more memory.
+# A node keeps this much audio of each mount (docs/reference/limits.md), so a higher bit rate needs more memory.
 LOG_SECONDS = 40

@@ -74,7 +74,7 @@ def main() -> None:
     option("--icecast", action="store_true", help="each node runs its Icecast")
     option("--commands", action="store_true", help="also measure radioctl's commands and the HTTP pages")
 
-    scenario(sizing.sizing, "the simulated tables of docs/sizing.md; starts no nodes")
+    scenario(sizing.sizing, "the simulated tables of docs/operating/sizing.md; starts no nodes")
 
     options = parser.parse_args()
     options.run(options)

@@ -1,4 +1,4 @@
-"""The simulated tables of docs/sizing.md."""
+"""The simulated tables of docs/operating/sizing.md."""
 
 import math
 import random

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-PAGES = [DOCS / "benchmarks.md", DOCS / "sizing.md"]
+PAGES = [DOCS / "benchmarks.md", DOCS / "operating/sizing.md"]
 
 # The lines of each table that this run has printed.
 printed: list[list[str]] = []

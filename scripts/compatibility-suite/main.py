@@ -1,4 +1,4 @@
-"""The rows of docs/compatibility.md; scripts/compatibility gives it a folder and a network."""
+"""The rows of docs/reference/compatibility.md; scripts/compatibility gives it a folder and a network."""
 
 import sys
 import time

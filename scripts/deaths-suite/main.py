@@ -1,10 +1,11 @@
-"""The deaths of docs/hls.md; scripts/deaths gives it a folder, and hosts."""
+"""The deaths of docs/operating/failover.md; scripts/deaths gives it a folder, and hosts."""
 
 import os
 import sys
 import time
 from pathlib import Path
 
+import chart
 import players
 import report
 from hosts import Hosts
@@ -48,7 +49,7 @@ def main():
     table = report.table(heard, names, f"{versions}hls.js 1.7.5, in {format}")
     print(table)
     Path("table.md").write_text(table)
-    Path("deaths.svg").write_text(report.picture(heard, names))
+    Path("deaths.svg").write_text(chart.draw(chart.summarize(heard)))
     promised = [deaths for by in heard.values() for name, deaths in by.items() if not name.startswith(("VLC", "Icecast"))]
     return any(sum(fate != (0, 0) for fate in deaths) > len(deaths) // 30 for deaths in promised)
 

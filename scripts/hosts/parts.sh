@@ -42,7 +42,7 @@ dismiss_crowd() {
 part_install() {
     together 'provision package' 2 3 >"$WORK/others" &
     local others=$!
-    follow README.md Install
+    follow docs/getting-started.md Install
     wait "$others"
     step "the daemon waits, without privileges"
     run 1 "$STATUS" 'run: autoradio-node init'
@@ -52,7 +52,7 @@ part_install() {
     run 1 "grep -E '^(Uid|CapBnd)' /proc/\$($MAIN_PID)/status" 'Uid:.[1-9].*CapBnd:.0{16}'
     run 1 'systemd-analyze security --threshold=16 autoradio-node >score && tail -n 1 score'
     run 1 'cd /usr/share && ls man/man1/radioctl-status.1.gz {bash-completion,zsh,fish}/*/*radioctl*'
-    follow README.md 'The first cluster'
+    follow docs/getting-started.md 'Create the cluster'
     all_healthy
     await 2 "$LOG | grep taking" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
     await 2 'ps -o user:20= -C icecast2' '^autoradio$'
@@ -60,10 +60,10 @@ part_install() {
 
 part_air() {
     make_sound
-    follow README.md 'A mount, an encoder, a listener'
+    follow docs/getting-started.md 'Start a stream'
     hear http://radio.example.org/live.mp3
     hear http://radio.example.org/live.mp3.m3u8
-    follow README.md DNS
+    follow docs/getting-started.md 'Delegate DNS'
     await you 'dig +tcp +short @host2 host3.radio.example.org' '^192.0.2.3$'
 }
 
@@ -120,28 +120,29 @@ part_reboot() {
 }
 
 part_operate() {
-    follow docs/operations.md Look
-    follow docs/operations.md 'What all nodes share'
-    follow docs/operations.md 'Back up'
-    follow docs/tuning.md 'What a node takes by itself'
-    follow docs/tuning.md 'More than 100,000 listeners'
-    follow docs/tuning.md 'The kernel'
-    follow docs/tuning.md 'Set a limit'
+    follow docs/operating/monitoring.md Status
+    follow docs/operating/configuration.md 'Cluster settings'
+    follow docs/operating/backup.md 'Back up'
+    follow docs/operating/tuning.md 'Detected defaults'
+    follow docs/operating/tuning.md 'Open files'
+    follow docs/operating/tuning.md 'Kernel settings'
+    follow docs/operating/tuning.md 'Set a limit'
     await 1 'radioctl -o json status | grep bwlimit' ': 400'
     all_healthy
-    follow docs/operations.md 'Take a node out'
+    follow docs/operating/nodes.md 'Remove a node'
     all_healthy
-    follow docs/operations.md 'Find what is wrong'
-    follow docs/operations.md 'Keep the mounts in a file'
-    follow docs/operations.md 'Come from Icecast'
-    follow docs/operations.md 'Events and hooks'
-    follow README.md 'Monitor it'
+    follow docs/operating/troubleshooting.md 'Run the diagnostics'
+    follow docs/operating/monitoring.md 'Nagios and Icinga'
+    follow docs/operating/configuration.md 'Keep the mounts in a file'
+    follow docs/migrating/icecast.md 'Import icecast.xml'
+    follow docs/operating/monitoring.md 'Events and webhooks'
+    follow docs/operating/monitoring.md 'Prometheus and statsd'
     run 1 'ls /usr/share/doc/autoradio-server/docs/monitoring' json
     do_what_is_mentioned
     [[ -z $full ]] || make_programmes
 }
 
-# What the documents name in their sentences, and in README's list.
+# What the documents name in their sentences.
 do_what_is_mentioned() {
     step "commands that the documents mention"
     await 1 'timeout 3 radioctl status --watch || [ $? = 124 ]' host2
@@ -178,7 +179,7 @@ part_studio() {
     echo "pcm.!default { type file; slave.pcm null; file /dev/null; infile \"$WORK/you/show.raw\" }" >~/.asoundrc
     run 1 'radioctl delete-mount --yes /live.mp3'
     as_reader 1 'radioctl create-mount /live.mp3'
-    follow README.md 'A source that loses nothing'
+    follow docs/streaming/sending.md 'Send from a studio'
     await you "$ENCODER -t 3 icecast://source:$password@host3:8100/live.mp3"
     await 3 'journalctl --unit=autoradio-send@live --output=cat' 'on air at host'
     run 3 'systemctl disable --now autoradio-send@live && rm -r /etc/autoradio/send'
@@ -186,11 +187,14 @@ part_studio() {
 
 # ffmpeg and liquidsoap work within the service's sandbox.
 make_programmes() {
-    follow README.md "${WITH_PROGRAMS[0]}"
+    follow docs/streaming/transcoding.md 'Create a transcoding mount'
     hear http://host3/low.mp3
     run you 'ps -o uid= -C liquidsoap' '^ *[1-9]'
     run 1 'radioctl delete-mount --yes /low.mp3 && ffmpeg -v error -f lavfi -i sine=duration=10 night.flac'
-    follow README.md "${WITH_PROGRAMS[1]}"
+    follow docs/streaming/fallbacks.md 'Set a fallback'
+    follow docs/streaming/djs.md 'Add a DJ'
+    follow docs/streaming/fallbacks.md 'Play a file'
+    follow docs/streaming/relays.md 'Create a relay'
     run 1 'radioctl create-mount /night.mp3 --fallback file:night.flac'
     hear http://host2/night.mp3
     # Its station is not there.
@@ -210,11 +214,11 @@ part_remove() {
 lose_all() {
     together 'apt-get purge autoradio-server' 2 3
     await 1 "$STATUS" '^unavailable · 1/3'
-    follow docs/operations.md 'The majority is lost for good'
+    follow docs/operating/backup.md 'Recover from a lost majority'
     run 1 'radioctl list-mounts' /live.mp3
     run 1 'apt-get purge autoradio-server'
     together 'provision package' 1 2
-    follow docs/operations.md 'Restore a backup'
+    follow docs/operating/backup.md 'Restore a backup'
     await 2 'radioctl list-mounts' /live.mp3
     await 1 "$STATUS" ' · 2/2|^healthy'
     run 1 'radioctl node remove --yes host2'
@@ -225,7 +229,7 @@ part_earlier() {
     make_sound
     step "the earlier system's procedure"
     together 'provision package' 1 2
-    follow README.md 'A cluster by etcdctl'
+    follow docs/migrating/etcd.md 'Create a cluster with etcdctl'
     step "host3 was configured before its installation"
     run 3 'provision package'
     all_healthy
@@ -234,7 +238,7 @@ part_earlier() {
     await 3 'curl -fsS http://radio.example.com/stream.ogg.m3u' 'http://[^[:space:]]*/stream.ogg'
     hear "${BASH_REMATCH[0]}"
     await 3 'curl -fsSL http://host3/stream.ogg | head -c 4' OggS
-    follow README.md 'Securing it'
+    follow docs/migrating/etcd.md 'Enable TLS between nodes'
     all_healthy
     kill -- "-$encoder"
     run 1 'etcdctl member remove $(etcdctl member list | grep host3 | cut -d, -f1)' removed
@@ -262,7 +266,7 @@ beside_servers() {
     run 1 'provision package' 'icecast2 has port 8000.*systemd-resolved has port 53.*nginx has port 80'
     run 1 '! autoradio-node init' 'systemctl disable --now nginx'
     run 1 'systemctl disable --now nginx'
-    follow docs/operations.md 'Share a machine'
+    follow docs/operating/configuration.md 'Share a machine'
     run 1 'cd /etc/autoradio && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout key -out cert \
         -subj /CN=host1 -addext subjectAltName=IP:192.0.2.1 && chgrp autoradio key && chmod 640 key'
     run 1 'printf "AUTORADIO_HTTPS_%s_FILE=/etc/autoradio/%s\n" CERT cert KEY key >>/etc/default/autoradio'
@@ -276,7 +280,7 @@ beside_etcd() {
     run 2 'apt-get update && apt-get install etcd-server'
     await 2 'etcdctl put station ours'
     run 2 'provision package' 'etcd has port 2380 .to take its members'
-    follow docs/operations.md 'Take over from etcd'
+    follow docs/migrating/etcd.md 'Take over from etcd'
     await 2 'etcdctl get station' ours
     [[ -n $full ]] || return 0
     step "a member of etcd becomes a node, under its name and address"

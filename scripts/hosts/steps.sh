@@ -3,9 +3,10 @@
 
 # Nothing is timed: these only end what hangs, also on a machine with much else to do.
 readonly COMMAND_LIMIT_S=300 AWAIT_LIMIT_S=120
-readonly DOCUMENTS=(README.md docs/operations.md docs/tuning.md)
-# README's sections that need liquidsoap or ffmpeg on the hosts.
-readonly WITH_PROGRAMS=(Transcoding 'When nobody sends, and when several do')
+readonly DOCUMENTS=(README.md docs/getting-started.md docs/streaming/{sending,fallbacks,djs,relays,transcoding}.md
+    docs/operating/{configuration,monitoring,nodes,backup,troubleshooting,tuning}.md docs/migrating/{icecast,etcd}.md)
+# The pages whose commands run only with --full, which installs liquidsoap and ffmpeg on the hosts.
+readonly WITH_PROGRAMS=(docs/streaming/{transcoding,fallbacks,djs,relays}.md)
 
 step() {
     current_step=$*
@@ -163,10 +164,10 @@ commands_not_run() {
 
 # Of all parts nothing may be left out, but what needs ffmpeg or liquidsoap on the hosts: that is for --full.
 check_commands_were_run() {
-    local heading
+    local page
     step "commands of the documents that this run left out"
     commands_not_run
     [[ ${parts[*]} == "${all[*]}" ]] || return 0
-    [[ -n $full ]] || for heading in "${WITH_PROGRAMS[@]}"; do commands README.md "$heading" | tr '\0' '\n' >>"$WORK/followed"; done
+    [[ -n $full ]] || for page in "${WITH_PROGRAMS[@]}"; do commands "$page" | tr '\0' '\n' >>"$WORK/followed"; done
     [[ -z $(commands_not_run) ]] || fail "no part runs these: $(commands_not_run)"
 }

@@ -8,7 +8,7 @@ use autoradio_text::shell;
 
 use crate::socket_unit;
 
-const GUIDE: &str = "/usr/share/doc/autoradio-server/docs/operations.md";
+const GUIDE: &str = "/usr/share/doc/autoradio-server/docs";
 
 /// Returns a message that names the service listening on `port` and how to free the port.
 #[must_use]
@@ -42,9 +42,9 @@ fn cure(name: &str) -> String {
         "icecast2" => format!("a node runs its own Icecast: {stop}"),
         "etcd" => format!(
             "to take its members' addresses over, leave /etc/default/etcd as it is and run on each member: {stop}; to keep the \
-             keys see \"Take over from etcd\" in {GUIDE}"
+             keys see \"Take over from etcd\" in {GUIDE}/migrating/etcd.md"
         ),
-        _ => format!("{stop}, or see \"Share a machine\" in {GUIDE}"),
+        _ => format!("{stop}, or see \"Share a machine\" in {GUIDE}/operating/configuration.md"),
     }
 }
 

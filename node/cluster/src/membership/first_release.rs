@@ -20,7 +20,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How to upgrade a cluster of the first release.
 pub const FIRST_RELEASE_UPGRADE: &str = "the first release of autoradio (ff069e2) cannot share a cluster with this \
-    version. Stop all nodes, install this version on each, then start them all; see docs/upgrades.md";
+    version. Stop all nodes, install this version on each, then start them all; see docs/operating/upgrades.md";
 
 /// Whether the node behind `channel` runs the first release, the only one without `Join.Clock`.
 pub(super) async fn runs_first_release(channel: Channel) -> bool {

@@ -1,4 +1,4 @@
-// <autoradio-player mount="/live.mp3">: play, volume, title, cover, "live" (docs/player.md).
+// <autoradio-player mount="/live.mp3">: play, volume, title, cover, "live" (docs/streaming/player.md).
 
 const SERVER = new URL(document.currentScript?.src || location.href).origin;
 // How often the title is asked for, where it does not come with the sound.

@@ -1,4 +1,4 @@
-// A mount's numbered stream, from whichever node has it (docs/player.md).
+// A mount's numbered stream, from whichever node has it (docs/streaming/player.md).
 
 // A node writes each second. One that has sent nothing for so long is dead, or cut off from the source.
 const QUIET_MS = 2500;

@@ -14,7 +14,8 @@ const LIMIT: Duration = Duration::from_secs(90);
 
 /// What the code blocks of README.md have.
 fn blocks() -> Vec<String> {
-    let text = fs::read_to_string(root().join("README.md")).expect("there is a README");
+    let read = |page| fs::read_to_string(root().join(page)).expect("the page exists");
+    let text = read("README.md") + &read("docs/getting-started.md");
     text.split("```")
         .skip(1)
         .step_by(2)
@@ -25,7 +26,7 @@ fn blocks() -> Vec<String> {
 /// The one that has `word`.
 fn block(word: &str) -> String {
     let found: Vec<_> = blocks().into_iter().filter(|block| block.contains(word)).collect();
-    found.first().cloned().unwrap_or_else(|| panic!("README.md shows no {word:?}"))
+    found.first().cloned().unwrap_or_else(|| panic!("no code block contains {word:?}"))
 }
 
 fn root() -> PathBuf {

@@ -16,7 +16,7 @@ const PLAYERS_AT_ONCE: usize = 200;
 
 /// Starts nginx in front of the cluster, with the configuration that the manual shows.
 async fn nginx(cluster: &Cluster, folder: &Path, address: SocketAddr) -> Child {
-    let manual = include_str!("../../../../docs/hls.md");
+    let manual = include_str!("../../../../docs/streaming/hls.md");
     let shown = manual.split_once("```nginx\n").and_then(|(_, rest)| rest.split_once("```")).expect("it is there").0;
     let mut site = shown.replace("listen 80;", &format!("listen {address};")).replace("/var/cache/nginx-hls", "cache");
     for index in 0..3 {

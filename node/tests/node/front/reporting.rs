@@ -133,12 +133,15 @@ async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_
     cluster.shutdown().await;
     let table: String = exposition::read(&text).iter().map(row).collect::<BTreeSet<_>>().into_iter().collect();
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
-    let page = fs::read_to_string(docs.join("metrics.md")).unwrap();
+    let page = fs::read_to_string(docs.join("reference/metrics.md")).unwrap();
     let (above, written) = page.split_once(RULE).unwrap();
     if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(docs.join("metrics.md"), [above, RULE, &table].concat()).unwrap();
+        fs::write(docs.join("reference/metrics.md"), [above, RULE, &table].concat()).unwrap();
     } else {
-        assert!(written == table, "docs/metrics.md is out of date: run this test with UPDATE_DOCS=1\n{table}");
+        assert!(
+            written == table,
+            "docs/reference/metrics.md is out of date: run this test with UPDATE_DOCS=1\n{table}"
+        );
     }
     for file in ["monitoring/alerts.yml", "monitoring/dashboard.json"] {
         let text = fs::read_to_string(docs.join(file)).unwrap();
