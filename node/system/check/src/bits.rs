@@ -1,6 +1,6 @@
-//! A set of small numbers.
+//! A fixed-size bit set.
 
-/// Numbers below a bound, as bits. Ordered, so that it can be looked up.
+/// A set of integers below a fixed bound. It implements `Ord` so that it can be part of a `BTreeSet` key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Bits(Vec<u64>);
 
@@ -17,3 +17,5 @@ impl Bits {
         self.0[n / 64] &= !(1 << (n % 64));
     }
 }
+
+//~ Bits>BitSet below>with_capacity

@@ -1,24 +1,25 @@
-//! Members are equal when all is quiet.
+//! Checks that all members have the same state once the workload has stopped.
 
 use std::collections::BTreeMap;
 
 use crate::{Key, Revision, Value, Violation, watch::Change};
 
-/// What one member holds in the end.
+/// The state of one member at the end of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FinalState {
-    /// The member.
+    /// The member's name, used in error messages.
     pub member: String,
-    /// Its store's revision.
+    /// The current revision of the member's store.
     pub revision: Revision,
-    /// The hash over its history (etcd's HashKV).
+    /// The hash of the member's key history (etcd's HashKV).
     pub hash: u32,
-    /// What its keys hold, and at which revision that was written.
+    /// Each key's value, and the revision at which that value was written.
     pub keys: BTreeMap<Key, (Value, Revision)>,
 }
 
-/// Checks that all members hold the same, and that it is what the events lead to, where they are given from the first
-/// revision on.
+/// Checks that all members have the same state.
+///
+/// If `changes` is given, it must list every change since the first revision. Replaying it must produce the same keys.
 ///
 /// # Errors
 /// The first [`Violation`] found.
@@ -34,7 +35,7 @@ pub fn equal_finals(members: &[FinalState], changes: Option<&[Change]>) -> Resul
             None => keys.remove(&change.key),
         };
     }
-    let replayed = FinalState { member: "what the events lead to".into(), keys, ..FinalState::default() };
+    let replayed = FinalState { member: "the replayed events".into(), keys, ..FinalState::default() };
     differ(first, &replayed, false)
 }
 
@@ -91,3 +92,5 @@ mod tests {
         assert!(equal_finals(&[state("one")], Some(&changes()[..3])).is_err());
     }
 }
+
+//~ equal_finals>check_final_states differ#2>compare_states equal_ones_pass>equal_states_pass what_the_events_do_not_lead_to_is_caught>state_that_differs_from_replayed_events_is_caught

@@ -1,79 +1,79 @@
-//! What a client did and was told.
+//! The recorded history: each client request and its response.
 
 use std::fmt;
 
-/// A moment, in microseconds of a clock that all clients share.
+/// A timestamp in microseconds, on a clock that all clients share.
 pub type TimeUs = u64;
 
-/// What a key holds; who records gives every write a value of its own, so that a read tells whose write it saw.
+/// The value of a key. The recorder must give every write a unique value, so that a read identifies the write it saw.
 pub type Value = u64;
 
-/// The register that an operation is about.
+/// The key that an operation accesses. Each key is an independent register.
 pub type Key = String;
 
 /// The store's revision, as etcd counts it.
 pub type Revision = i64;
 
-/// What was asked.
+/// A client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// What does it hold?
+    /// Reads the key.
     Read,
-    /// Make it hold this, whatever it held; `None` deletes it.
+    /// Sets the key unconditionally. `None` deletes it.
     Write(Option<Value>),
-    /// Make it hold `to` if it holds `from`.
+    /// Compare-and-swap: sets the key to `to` if its value is `from`.
     Swap {
-        /// What it must hold; `None`: it must not exist.
+        /// The expected value. `None` means that the key must not exist.
         from: Option<Value>,
-        /// What it then holds.
+        /// The new value.
         to: Value,
     },
 }
 
-/// What was told.
+/// The response that a client received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// A read's answer.
+    /// A read returned this value.
     Saw(Option<Value>),
-    /// A write, or a swap whose condition held, was carried out.
+    /// A write, or a swap whose condition held, was applied.
     Done,
-    /// A swap's condition did not hold; it held this instead.
+    /// A swap's condition failed. The key had this value instead.
     NotSwapped(Option<Value>),
-    /// Surely not carried out, now or later.
+    /// The request was not applied and never will be.
     Refused,
-    /// Nobody knows: it was carried out, or will be, or never.
+    /// The client got no definite response. The request may have been applied, may be applied later, or never.
     Unknown,
 }
 
 /// One operation of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Op {
-    /// Who asked; one client asks one thing at a time.
+    /// The client that sent the request. A client has one request in flight at a time.
     pub client: u32,
-    /// Of what.
+    /// The key that the request accesses.
     pub key: Key,
-    /// What was asked.
+    /// The request.
     pub action: Action,
-    /// When it was asked.
+    /// When the client sent the request.
     pub called_us: TimeUs,
-    /// When the answer came, or was given up.
+    /// When the response arrived, or when the client stopped waiting.
     pub ended_us: TimeUs,
-    /// What was told.
+    /// The response.
     pub outcome: Outcome,
-    /// The store's revision in the answer: of a write its own. `None` where none came.
+    /// The store's revision in the response, if there was one. For a write, this is the revision that it created.
     pub revision: Option<Revision>,
-    /// Of a read that saw something: the revision at which that was written.
+    /// For a read that found a value: the revision at which that value was written.
     pub written_at: Option<Revision>,
 }
 
 impl Op {
-    /// Whether the store's answer is known.
+    /// Whether the store executed the request and the client knows the result.
     #[must_use]
     pub fn answered(&self) -> bool {
         !matches!(self.outcome, Outcome::Refused | Outcome::Unknown)
     }
 
-    /// What it saw: a read's answer, what a swap found.
+    /// The value that a read returned or a swap found. `None` if the operation observed nothing.
     #[must_use]
     pub fn saw(&self) -> Option<Option<Value>> {
         match (self.action, self.outcome) {
@@ -83,7 +83,7 @@ impl Op {
         }
     }
 
-    /// What the key holds after it, if it is carried out; `None` where it changes nothing.
+    /// The key's value after this operation, if it is applied. `None` if the operation writes nothing.
     #[must_use]
     pub fn writes(&self) -> Option<Option<Value>> {
         match (self.action, self.outcome) {
@@ -101,3 +101,5 @@ impl fmt::Display for Op {
         revision.map_or(Ok(()), |revision| write!(f, " at revision {revision}"))
     }
 }
+
+//~ answered>is_completed saw>observed_value writes>written_value

@@ -1,8 +1,12 @@
-//! Checkers of recorded histories: what clients asked, when, and what they were told.
+//! Consistency checkers for the histories that the simulation and the chaos tests record.
 //!
-//! Pure: a history goes in, a verdict comes out. Each checker has tests that show it fail on planted histories; three
-//! rules hold for all: what is unknown stays unknown, a checker that gives up says so, and what was refused must not
-//! have happened.
+//! Start with [`Op`], one client request with its response, and [`Violation`], which lists everything that the checkers
+//! detect. [`linearizable`] is the main checker.
+//!
+//! The crate does no IO. Each checker has tests that feed it faulty histories. All checkers follow three rules:
+//! - An operation with an unknown outcome may or may not have been applied.
+//! - A checker that runs out of steps reports that, and does not pass the history.
+//! - A refused operation must not have been applied.
 
 mod bits;
 mod finals;

@@ -1,7 +1,9 @@
-//! Linearizability of a register with compare-and-swap, key by key (which is enough: linearizability is local).
+//! Checks that a compare-and-swap register is linearizable. Linearizability is local, so each key is checked
+//! separately.
 //!
-//! The search of Wing and Gong, with Lowe's memory of what was tried: an operation is placed next whose call is before
-//! the first return that is not placed yet; where none fits, the last one placed is taken back.
+//! This is the search of Wing and Gong with Lowe's memoization. An operation can be placed next in the linearization if
+//! it was called before the earliest return of any unplaced operation. If no such operation fits, the search
+//! backtracks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,21 +14,21 @@ use crate::{
     resolve::{Open, resolve},
 };
 
-/// What a search found.
+/// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Every key is linearizable.
     Holds {
-        /// Operations that were placed.
+        /// The number of operations that were checked.
         operations: usize,
     },
-    /// One is not.
+    /// At least one key is not linearizable.
     Violated(Box<Violation>),
-    /// The work allowed was not enough for these keys; the others are linearizable.
+    /// The search ran out of steps for these keys. All other keys are linearizable.
     Undecided(Vec<String>),
 }
 
-/// Whether a history is linearizable, looking at no more than `steps_max` placements a key. All keys begin empty.
+/// Checks whether a history is linearizable, trying at most `steps_max` placements per key. All keys start empty.
 #[must_use]
 pub fn linearizable(history: &[Op], steps_max: usize) -> Verdict {
     let mut keys: BTreeMap<&str, Vec<&Op>> = BTreeMap::new();
@@ -56,15 +58,15 @@ struct Search<'a> {
     ops: &'a [Open<'a>],
     list: List,
     placed: Bits,
-    /// What was placed, in order, and what the key held before each.
+    /// The operations placed so far, in order, each with the key's value before it.
     order: Vec<(usize, Option<Value>)>,
     held: Option<Value>,
     tried: BTreeSet<(Bits, Option<Value>)>,
-    /// The longest order, and what it could not go on with.
+    /// The longest linearization found: its length, the key's value after it, and the operations that could not follow.
     best: Option<(usize, Option<Value>, Vec<usize>)>,
 }
 
-/// What the key holds after an operation on a key that holds `held`; `None` where its answer would be another.
+/// Returns the key's value after `op` runs on the value `held`. `None` if the recorded response contradicts `held`.
 fn step(op: &Op, held: Option<Value>) -> Option<Option<Value>> {
     match (op.action, op.outcome) {
         (Action::Read, Outcome::Saw(value)) | (Action::Swap { .. }, Outcome::NotSwapped(value)) => {
@@ -81,7 +83,7 @@ impl<'a> Search<'a> {
     fn new(ops: &'a [Open<'a>]) -> Self {
         let mut moments = Vec::new();
         for (n, open) in ops.iter().enumerate() {
-            // At the same moment, calls come first: such operations overlap.
+            // On equal timestamps, calls sort before returns, so that the operations count as concurrent.
             moments.push((open.op.called_us, 0, Moment::Call(n)));
             if let Some(by) = open.by_us {
                 moments.push((by.max(open.op.called_us), 1, Moment::Return(n)));
@@ -97,7 +99,7 @@ impl<'a> Search<'a> {
         let (mut place, mut steps) = (self.list.first(), 0);
         loop {
             match self.list.at(place) {
-                // Nothing is left that returned.
+                // Every operation that returned has been placed.
                 None => return Found::Order,
                 Some(Moment::Call(op)) => {
                     steps += 1;
@@ -114,7 +116,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Places an operation next, unless that does not fit or was tried.
+    /// Appends an operation to the linearization. Returns false if it does not fit or this state was already explored.
     fn place(&mut self, op: usize) -> bool {
         let Some(held) = step(self.ops[op].op, self.held) else { return false };
         self.placed.insert(op);
@@ -128,7 +130,7 @@ impl<'a> Search<'a> {
         true
     }
 
-    /// Takes the last one back; where to go on, or `None` where nothing was placed.
+    /// Undoes the last placement and returns the position to continue from. `None` if nothing was placed.
     fn take_back(&mut self) -> Option<Place> {
         if self.best.as_ref().is_none_or(|(length, ..)| self.order.len() > *length) {
             self.best = Some((self.order.len(), self.held, self.running()));
@@ -140,7 +142,7 @@ impl<'a> Search<'a> {
         Some(self.list.after(self.list.call(op)))
     }
 
-    /// Those whose call is before the first return.
+    /// The unplaced operations that were called before the earliest unplaced return.
     fn running(&self) -> Vec<usize> {
         let places = std::iter::successors(Some(self.list.first()), |place| Some(self.list.after(*place)));
         let moments = places.map_while(|place| self.list.at(place));
@@ -158,3 +160,5 @@ impl<'a> Search<'a> {
 
 #[cfg(test)]
 mod tests;
+
+//~ Found>SearchResult Order>Linearizable take_back>backtrack running>candidates tried>visited

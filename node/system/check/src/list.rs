@@ -1,26 +1,26 @@
-//! Calls and returns in order of time, from which an operation is taken out and put back in one step.
+//! A time-ordered list of calls and returns that can remove and restore an operation in constant time.
 
-/// A call or a return of the operation with that number.
+/// The call or the return of the operation with this index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
     Call(usize),
     Return(usize),
 }
 
-/// A place in the list; 0 is before the first and after the last.
+/// A position in the list. Position 0 is the sentinel before the first and after the last element.
 pub(crate) type Place = usize;
 
-/// A doubly linked ring.
+/// A circular doubly linked list.
 pub(crate) struct List {
     moments: Vec<Moment>,
     next: Vec<Place>,
     before: Vec<Place>,
-    /// Places of each operation's call and return; 0 for none.
+    /// The positions of each operation's call and return, or 0 if it has none.
     places: Vec<[Place; 2]>,
 }
 
 impl List {
-    /// From calls and returns of operations `0..operations` in order.
+    /// Builds the list from the time-ordered calls and returns of operations `0..operations`.
     pub(crate) fn new(moments: Vec<Moment>, operations: usize) -> Self {
         let length = moments.len() + 1;
         let mut places = vec![[0; 2]; operations];
@@ -43,17 +43,17 @@ impl List {
         self.next[place]
     }
 
-    /// What is at a place; `None` at the end.
+    /// The event at a position, or `None` at the sentinel.
     pub(crate) fn at(&self, place: Place) -> Option<Moment> {
         place.checked_sub(1).map(|index| self.moments[index])
     }
 
-    /// Where the operation's call is.
+    /// The position of the operation's call.
     pub(crate) fn call(&self, op: usize) -> Place {
         self.places[op][0]
     }
 
-    /// Takes an operation out.
+    /// Unlinks an operation's call and return.
     pub(crate) fn take(&mut self, op: usize) {
         for place in self.places[op].into_iter().filter(|place| *place != 0) {
             let (before, next) = (self.before[place], self.next[place]);
@@ -62,7 +62,7 @@ impl List {
         }
     }
 
-    /// Puts back the operation that was taken out last.
+    /// Restores the operation that was removed last.
     pub(crate) fn put_back(&mut self, op: usize) {
         for place in self.places[op].into_iter().rev().filter(|place| *place != 0) {
             let (before, next) = (self.before[place], self.next[place]);
@@ -94,3 +94,5 @@ mod tests {
         assert_eq!(list.call(1), 2);
     }
 }
+
+//~ Moment>Event Place>Position moments>events moment>event place>position places>positions put_back>restore what_is_taken_out_comes_back_to_its_place>removed_operations_are_restored_in_order

@@ -1,22 +1,22 @@
-//! Locks: one holder at a time, for as long as each may be sure of it.
+//! Checks mutual exclusion: two clients must never both be entitled to assume that they hold the same lock.
 
 use std::{collections::BTreeMap, fmt};
 
 use crate::{Key, TimeUs, Violation};
 
-/// One holder of a lock, and the time for which he was told that it is his.
+/// An interval during which a client was entitled to assume that it held a lock.
 ///
-/// A lock hangs on a lease. Who was told at a moment that his lease lasts for so long holds the lock until then, counted
-/// from when he asked: the answer was given later than that.
+/// A lock is attached to a lease. The client may rely on the lease for the TTL in the last response. The TTL counts
+/// from when the client sent the request, because the server responded later than that.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// Who.
+    /// The client that held the lock.
     pub client: u32,
-    /// The lock.
+    /// The lock's key.
     pub lock: Key,
-    /// When he was told that he has it.
+    /// When the client learned that it had acquired the lock.
     pub from_us: TimeUs,
-    /// Until when he could be sure, or when he gave it back.
+    /// When the client released the lock, or when its lease could first have expired.
     pub until_us: TimeUs,
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Hold {
 /// # Errors
 /// The first [`Violation`] found.
 pub fn locks(holds: &[Hold]) -> Result<(), Violation> {
-    // Who was told too late that he has it was never sure of it.
+    // A client whose lease had expired before the response arrived never relied on the lock.
     let mut sure: Vec<&Hold> = holds.iter().filter(|hold| hold.from_us < hold.until_us).collect();
     sure.sort_by_key(|hold| hold.from_us);
     let mut last: BTreeMap<&str, &Hold> = BTreeMap::new();
@@ -59,7 +59,7 @@ mod tests {
     fn one_after_the_other_passes() {
         let history = [hold(1, "a", 0, 10), hold(2, "a", 10, 20), hold(3, "b", 5, 15), hold(1, "a", 25, 30)];
         assert_eq!(locks(&history), Ok(()));
-        // Its lease had ended when the answer came: it never believed to hold it.
+        // Client 2's lease had expired when its response arrived, so it never relied on the lock.
         assert_eq!(locks(&[hold(1, "a", 0, 10), hold(2, "a", 5, 4)]), Ok(()));
     }
 
@@ -72,7 +72,7 @@ mod tests {
         assert!(matches!(within, Err(Violation::HeldByTwo { together_us: 10, .. })), "{within:?}");
     }
 
-    /// A leader that had slept answered keep-alives of a lease that its successor had revoked.
+    /// Models a paused leader that resumes and renews a lease that its successor has revoked.
     #[test]
     fn who_was_told_of_a_lease_that_was_gone_is_caught() {
         let told_by_the_sleeper = hold(1, "a", 1_000, 10_400_000);
@@ -81,3 +81,5 @@ mod tests {
         assert!(text.contains("64 ms"), "{text}");
     }
 }
+
+//~ Hold>LockHold locks>check_locks sure>valid one_after_the_other_passes>sequential_holds_pass two_at_once_are_caught_in_whatever_order_they_were_recorded>overlapping_holds_are_caught_in_any_order who_was_told_of_a_lease_that_was_gone_is_caught>renewal_of_revoked_lease_is_caught told_by_the_sleeper>renewed_by_stale_leader

@@ -1,8 +1,8 @@
-//! How long nothing was acknowledged.
+//! Measures write outages in a history.
 
 use crate::{Action, Op, Outcome, TimeUs};
 
-/// The longest time within `from_us..to_us` in which no write's acknowledgement came.
+/// The longest interval within `from_us..to_us` in which no write was acknowledged.
 #[must_use]
 pub fn longest_outage_us(history: &[Op], from_us: TimeUs, to_us: TimeUs) -> TimeUs {
     let wrote = |op: &&Op| op.outcome == Outcome::Done && op.action != Action::Read;

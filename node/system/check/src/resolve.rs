@@ -1,23 +1,25 @@
-//! What can be said of operations whose outcome nobody was told, without guessing.
+//! Narrows down operations with an unknown outcome before the linearizability search.
 
 use std::collections::BTreeMap;
 
 use crate::{Action, Op, Outcome, TimeUs, Value};
 
-/// An operation as the search takes it.
+/// An operation as input to the search.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Open<'a> {
     pub(crate) op: &'a Op,
-    /// When it was carried out at the latest; `None`: perhaps never.
+    /// The latest time at which the operation can have taken effect. `None` if it may never have.
     pub(crate) by_us: Option<TimeUs>,
 }
 
-/// The operations that an order must hold, or may.
+/// Returns the operations that a linearization must or may contain.
 ///
-/// Since each value is written once, an unknown write whose value somebody saw was carried out before that answer came;
-/// and one whose value nobody saw explains nothing that its absence does not: the next to look at the key would have
-/// seen it (what a swap finds is told), so only a blind write can follow, which covers it. It is left out. Only
-/// deletions that are unknown stay open for ever.
+/// Each value is written only once, which settles most writes with an unknown outcome:
+/// - If some operation observed the value, the write was applied before that operation returned.
+/// - If none did, the write is dropped. Reads and swaps both report the value that they find, so only an unconditional
+/// write can have followed it, and that write hides it.
+///
+/// Only deletions with an unknown outcome remain without a deadline.
 pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<Open<'a>> {
     let mut seen: BTreeMap<Value, TimeUs> = BTreeMap::new();
     for op in ops.iter().filter(|op| op.answered()) {
@@ -41,14 +43,15 @@ pub(crate) fn resolve<'a>(ops: &[&'a Op]) -> Vec<Open<'a>> {
     ops.iter().filter_map(open).collect()
 }
 
-/// An unknown swap that was carried out saw what it swapped, and that is seen by when its own value is.
+/// If the result of an unknown swap was observed, the swap was applied. Its expected value then counts as observed by
+/// the same time.
 fn through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
     let unknown = |op: &&Op| match (op.outcome, op.action) {
         (Outcome::Unknown, Action::Swap { from: Some(from), to }) => Some((from, to)),
         _ => None,
     };
     let swaps: Vec<_> = ops.iter().filter_map(unknown).collect();
-    // A chain of them is followed in as many turns as it is long.
+    // A chain of such swaps needs at most one pass per swap.
     for _ in 0..=swaps.len() {
         let mut changed = false;
         for (from, to) in &swaps {
@@ -63,3 +66,5 @@ fn through_unknown_swaps(ops: &[&Op], seen: &mut BTreeMap<Value, TimeUs>) {
         }
     }
 }
+
+//~ Open>BoundedOp by_us>deadline_us through_unknown_swaps>propagate_through_unknown_swaps

@@ -1,13 +1,13 @@
-//! Revisions: one for each write, and never back, as time goes.
+//! Checks that each write has its own revision and that revisions never decrease in real time.
 
 use std::collections::BTreeMap;
 
 use crate::{Action, Op, Outcome, Revision, Value, Violation};
 
-/// Checks the revisions of all answers of a store, whatever the key:
-/// - no two writes have one;
-/// - a write that was asked for after another answer came has a greater one, a read none that is less;
-/// - a read says of what it saw the revision that the write of it was told.
+/// Checks the revisions in all responses of a store, across all keys:
+/// - No two writes have the same revision.
+/// - If a request is sent after a response arrived, its revision is greater (a write) or not less (a read).
+/// - A read reports the same revision for a value as the write of that value did.
 ///
 /// # Errors
 /// The first [`Violation`] found.
@@ -19,7 +19,7 @@ pub fn revisions(history: &[Op]) -> Result<(), Violation> {
 
 /// Whether an operation changed the store.
 fn wrote(op: &Op) -> bool {
-    // Deleting nothing changes nothing, and has the revision of what was before.
+    // Deleting a missing key changes nothing and returns the previous revision.
     op.outcome == Outcome::Done && !matches!(op.action, Action::Read | Action::Write(None))
 }
 
@@ -101,9 +101,9 @@ mod tests {
         let unknown = Op { outcome: Outcome::Unknown, revision: None, ..write(12, 9, 0) };
         let history = [write(0, 1, 2), write(10, 2, 3), unknown, read(20, 2, 3, 3), read(30, 2, 4, 3), write(40, 3, 5)];
         assert_eq!(revisions(&history), Ok(()));
-        // What overlaps may have either.
+        // Concurrent writes may get their revisions in either order.
         assert_eq!(revisions(&[write(0, 1, 3), write(4, 2, 2)]), Ok(()));
-        // Deleting nothing.
+        // Deleting a missing key keeps the revision.
         assert_eq!(revisions(&[write(0, 1, 2), op(Action::Write(None), 10, Outcome::Done, 2)]), Ok(()));
     }
 
@@ -112,9 +112,9 @@ mod tests {
         let back = |history: &[Op]| matches!(revisions(history), Err(Violation::RevisionBack { .. }));
         assert!(back(&[write(0, 1, 3), write(10, 2, 2)]));
         assert!(back(&[write(0, 1, 3), read(10, 1, 2, 2)]));
-        // A write stood still over a read's.
+        // A write must get a greater revision than an earlier read.
         assert!(back(&[read(0, 1, 3, 2), write(10, 2, 3)]));
-        // The greatest one before counts, not the last one.
+        // The comparison uses the greatest earlier revision, not the most recent one.
         assert!(back(&[write(0, 1, 9), read(1, 1, 3, 3), read(20, 1, 4, 3)]));
     }
 
@@ -132,3 +132,5 @@ mod tests {
         assert!(matches!(wrong, Err(Violation::RevisionOther { written_at: 4, .. })), "{wrong:?}");
     }
 }
+
+//~ revisions>check_revisions unique>check_unique in_real_time>check_real_time_order as_told>check_reads_match_writes told#0>completed told#3>acknowledged a_revision_that_runs_back_is_caught>decreasing_revision_is_caught a_revision_of_two_writes_is_caught>duplicate_revision_is_caught a_read_that_says_another_revision_is_caught>read_with_wrong_revision_is_caught

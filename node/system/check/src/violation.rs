@@ -1,123 +1,125 @@
-//! What was found that must not be.
+//! The consistency violations that the checkers report.
 
 use crate::{Hold, Key, Op, Revision, TimeUs, Value};
 
-/// A promise that a history shows to be broken.
+/// A guarantee that a history shows to be broken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    /// No order of the operations explains what clients were told.
+    /// No order of the operations explains the responses that the clients received.
     #[error(
-        "{key} is not linearizable: of {total} operations an order was found for {placed}, after which it held \
-         {held:?} and none of these could follow:\n{stuck}"
+        "{key} is not linearizable: the longest valid order has {placed} of {total} operations and leaves the value \
+        {held:?}; none of these can follow:\n{stuck}"
     )]
     NotLinearizable {
-        /// The key.
+        /// The key whose history is not linearizable.
         key: Key,
-        /// Operations of the key that were answered.
+        /// The number of operations on the key that the search considered.
         total: usize,
-        /// Of those, how many the longest order holds.
+        /// The number of operations in the longest valid order.
         placed: usize,
-        /// What the key held after that order.
+        /// The key's value after that order.
         held: Option<Value>,
-        /// Those that were running then, one a line.
+        /// The operations that were in flight at that point, one per line.
         stuck: String,
     },
-    /// The revision ran back, or stood still over a write.
-    #[error("the revision did not grow as it must:\n{earlier}\nended before\n{later}")]
+    /// The revision decreased, or a write did not increase it.
+    #[error("revisions are out of order:\n{earlier}\nended before\n{later}")]
     RevisionBack {
-        /// Who ended first.
+        /// The operation that ended first.
         earlier: Box<Op>,
-        /// Who was called later.
+        /// The operation that was called after `earlier` had ended.
         later: Box<Op>,
     },
-    /// Two writes have one revision.
+    /// Two writes have the same revision.
     #[error("two writes have revision {revision}:\n{one}\n{other}")]
     RevisionTwice {
-        /// The revision.
+        /// The revision that both writes report.
         revision: Revision,
-        /// One.
+        /// The first write in the history.
         one: Box<Op>,
-        /// The other.
+        /// The second write in the history.
         other: Box<Op>,
     },
-    /// A read says of a value that it was written at another revision than its write was told.
+    /// A read and a write disagree about the revision at which a value was written.
     #[error(
-        "a read saw a write at another revision than the write was told:\n{write}\n{read} (written at {written_at})"
+        "a write and a read report different revisions for the same value:\n{write}\n{read} (written at {written_at})"
     )]
     RevisionOther {
-        /// The write.
+        /// The write that stored the value.
         write: Box<Op>,
-        /// The read.
+        /// The read that returned the value.
         read: Box<Op>,
-        /// What the read was told.
+        /// The revision that the read reported for the value.
         written_at: Revision,
     },
-    /// A watcher's events are not in order, or one came twice.
+    /// A watcher received events out of order, or received an event twice.
     #[error("watcher {watcher}: {what} at revision {revision}, {key}")]
     WatchOrder {
-        /// The watcher.
+        /// The watcher's name.
         watcher: String,
-        /// What is wrong.
+        /// A description of the problem.
         what: &'static str,
-        /// At which event.
+        /// The revision of the offending event.
         revision: Revision,
-        /// Of which key.
+        /// The key of the offending event.
         key: Key,
     },
-    /// Two watchers differ in what both have seen.
+    /// Two watchers received different events for a range of revisions that both cover.
     #[error("watchers {one} and {other} differ at revision {revision}: {differ}")]
     WatchDiffers {
-        /// One.
+        /// The first watcher's name.
         one: String,
-        /// The other.
+        /// The second watcher's name.
         other: String,
         /// The first revision that differs.
         revision: Revision,
-        /// Both events.
+        /// The two events that differ, as text.
         differ: String,
     },
-    /// A write that was acknowledged is missing in a watcher's events, or is another there.
+    /// A watcher missed an acknowledged write, or received a different value for it.
     #[error("watcher {watcher} saw {saw} instead of\n{op}")]
     WatchMissed {
-        /// The watcher.
+        /// The watcher's name.
         watcher: String,
-        /// The write.
+        /// The acknowledged write.
         op: Box<Op>,
-        /// What it saw.
+        /// The value that the watcher received instead, as text.
         saw: String,
     },
-    /// A watcher saw what nobody wrote, or what was refused.
+    /// A watcher received a value that was never written, was refused, or had already been delivered.
     #[error("watcher {watcher} saw {value} at {key}, revision {revision}, which {why}")]
     WatchInvented {
-        /// The watcher.
+        /// The watcher's name.
         watcher: String,
-        /// The key.
+        /// The key in the event.
         key: Key,
-        /// The value.
+        /// The value in the event.
         value: Value,
-        /// The revision.
+        /// The revision of the event.
         revision: Revision,
-        /// Why that cannot be.
+        /// Why the event is impossible.
         why: &'static str,
     },
-    /// Two held one lock.
-    #[error("two held a lock at once, for {} ms:\n{one}\n{other}", together_us / 1_000)]
+    /// Two clients held the same lock at the same time.
+    #[error("two clients held the same lock for {} ms:\n{one}\n{other}", together_us / 1_000)]
     HeldByTwo {
-        /// Who had it first.
+        /// The hold that began first.
         one: Box<Hold>,
-        /// Who got it too early.
+        /// The hold that began before the first one ended.
         other: Box<Hold>,
-        /// For how long both could be sure of it.
+        /// How long the two holds overlapped.
         together_us: TimeUs,
     },
-    /// Members differ when all is quiet.
+    /// Two members have different states after the workload has stopped.
     #[error("{one} and {other} differ: {differ}")]
     FinalDiffers {
-        /// One member.
+        /// The first member's name.
         one: String,
-        /// The other.
+        /// The second member's name.
         other: String,
-        /// In what.
+        /// The first difference found, as text.
         differ: String,
     },
 }
+
+//~ RevisionBack>RevisionOutOfOrder RevisionTwice>DuplicateRevision RevisionOther>RevisionMismatch WatchInvented>WatchUnexpected HeldByTwo>LockOverlap FinalDiffers>FinalStateMismatch WatchDiffers>WatchMismatch

@@ -1,34 +1,34 @@
-//! Watches: every event once, in order, the same to everybody, and none that nobody wrote.
+//! Checks that all watchers receive the same events, in order, exactly once, and only for real writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Key, Op, Outcome, Revision, Value, Violation};
 
-/// One change as a watcher was told of it.
+/// One event that a watcher received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// The revision.
+    /// The revision at which the key changed.
     pub revision: Revision,
-    /// The key.
+    /// The key that changed.
     pub key: Key,
-    /// What it holds now; `None`: deleted.
+    /// The new value, or `None` if the key was deleted.
     pub value: Option<Value>,
 }
 
-/// What one watcher was told, in the order it was told, over all its connections.
+/// All events that one watcher received, across all its connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watched {
-    /// Who, and at which member.
+    /// A name for the watcher and the member that it was connected to.
     pub watcher: String,
-    /// The first revision that it asked for.
+    /// The revision from which the watcher requested events.
     pub from: Revision,
-    /// The revision that it surely has everything up to: of its last event, or of a progress report.
+    /// The revision up to which the events must be complete: that of the last event or progress notification.
     pub through: Revision,
-    /// The events.
+    /// The events, in the order of their arrival.
     pub changes: Vec<Change>,
 }
 
-/// Checks what watchers were told, against each other and against what clients did.
+/// Checks the watchers' events against each other and against the clients' history.
 ///
 /// # Errors
 /// The first [`Violation`] found.
@@ -49,14 +49,14 @@ fn in_order(watcher: &Watched) -> Result<(), Violation> {
     let (mut last, mut keys) = (watcher.from, BTreeSet::new());
     for change in &watcher.changes {
         if change.revision < last {
-            return wrong("went back", change);
+            return wrong("event out of order", change);
         }
         if change.revision > last {
             (last, keys) = (change.revision, BTreeSet::new());
         }
         // A transaction changes a key at most once.
         if !keys.insert(&change.key) {
-            return wrong("was told twice", change);
+            return wrong("duplicate event", change);
         }
     }
     Ok(())
@@ -90,9 +90,9 @@ fn none_invented(watcher: &Watched, history: &[Op]) -> Result<(), Violation> {
     for change in &watcher.changes {
         let Some(value) = change.value else { continue };
         let why = match written.get(&(change.key.as_str(), value)) {
-            None => "nobody wrote",
+            None => "was never written",
             Some(true) => "was refused",
-            Some(false) if !seen.insert(value) => "it had seen before",
+            Some(false) if !seen.insert(value) => "was already delivered",
             Some(false) => continue,
         };
         let (watcher, key) = (watcher.watcher.clone(), change.key.clone());
@@ -101,7 +101,7 @@ fn none_invented(watcher: &Watched, history: &[Op]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Where two have both been, they were told the same.
+/// Checks that two watchers received the same events for the revisions that both cover.
 fn same(one: &Watched, other: &Watched) -> Result<(), Violation> {
     let range = one.from.max(other.from)..=one.through.min(other.through);
     let common = |watched: &Watched| {
@@ -151,7 +151,7 @@ mod tests {
         let mut early = watched("early", &all[..2]);
         early.through = 3;
         assert_eq!(watches(&[watched("one", &all), late, early], &history()), Ok(()));
-        // Whether an unknown write was made is the store's matter.
+        // A write with an unknown outcome need not appear.
         assert_eq!(watches(&[watched("one", &[all[0].clone(), all[2].clone()])], &history()), Ok(()));
     }
 
@@ -162,13 +162,13 @@ mod tests {
         };
         assert!(order(&[change(4, "a", 3), change(2, "a", 1)]));
         assert!(order(&[change(2, "a", 1), change(2, "a", 1), change(4, "a", 3)]));
-        assert!(order(&[change(1, "a", 1)]), "older than it asked for");
+        assert!(order(&[change(1, "a", 1)]), "the event is older than the requested revision");
     }
 
     #[test]
     fn an_event_that_is_told_again_under_a_new_revision_is_caught() {
         let again = watches(&[watched("one", &[change(2, "a", 1), change(4, "a", 3), change(5, "a", 1)])], &history());
-        assert!(matches!(again, Err(Violation::WatchInvented { why: "it had seen before", .. })), "{again:?}");
+        assert!(matches!(again, Err(Violation::WatchInvented { why: "was already delivered", .. })), "{again:?}");
     }
 
     #[test]
@@ -177,14 +177,14 @@ mod tests {
         assert!(matches!(missed, Err(Violation::WatchMissed { .. })), "{missed:?}");
         let mut behind = watched("one", &[change(2, "a", 1)]);
         behind.through = 3;
-        assert_eq!(watches(&[behind], &history()), Ok(()), "it has not come so far");
+        assert_eq!(watches(&[behind], &history()), Ok(()), "the watcher has not reached that revision yet");
     }
 
     #[test]
     fn what_nobody_wrote_or_what_was_refused_is_caught() {
         let mut history = history();
         history.push(write("c", 7, Outcome::Refused, 0));
-        for (value, why) in [(7, "was refused"), (8, "nobody wrote")] {
+        for (value, why) in [(7, "was refused"), (8, "was never written")] {
             let changes = [change(2, "a", 1), change(4, "a", 3), change(5, "c", value)];
             let invented = watches(&[watched("one", &changes)], &history);
             assert!(
@@ -202,3 +202,5 @@ mod tests {
         assert!(matches!(differs, Err(Violation::WatchDiffers { revision: 3, .. })), "{differs:?}");
     }
 }
+
+//~ Watched>WatchHistory watches>check_watches in_order>check_order all_acknowledged>check_none_missed none_invented>check_none_unexpected same>check_same_events told>received the_same_to_everybody_passes>identical_events_pass events_out_of_order_or_told_twice_are_caught>reordered_or_duplicate_events_are_caught an_event_that_is_told_again_under_a_new_revision_is_caught>event_repeated_with_new_revision_is_caught what_nobody_wrote_or_what_was_refused_is_caught>unwritten_or_refused_value_is_caught two_who_differ_are_caught>differing_watchers_are_caught

@@ -1,4 +1,4 @@
-//! The disk: what is on it now, what of that is durable, and what is wrong with it.
+//! The in-memory disk: its current contents, its durable contents and its injected faults.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,15 +15,15 @@ use crate::{
     state::{BLOCK, Op, ROOT},
 };
 
-/// What a recorded history may hold, so that a test gone wild ends with an error and not with the machine's memory.
+/// Limit on the data in a recorded history, so that a runaway test fails with EIO instead of exhausting memory.
 const HISTORY_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// What is wrong with the disk.
+/// The faults that the disk injects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
     /// How long each fsync takes.
     pub sync_delay: Duration,
-    /// Each fsync fails with EIO, and what it was for stays as it was.
+    /// Each fsync fails with EIO and makes nothing durable.
     pub sync_fails: bool,
     /// Each write fails with EIO.
     pub write_fails: bool,
@@ -31,7 +31,7 @@ pub struct Faults {
     pub read_fails: bool,
 }
 
-/// A disk: cheap to clone, all clones are one.
+/// An in-memory disk. Clones are cheap and share the same disk.
 #[derive(Clone, Debug)]
 pub struct Disk {
     inner: Arc<Mutex<Inner>>,
@@ -43,9 +43,9 @@ pub(crate) struct Inner {
     pending: Pending,
     pub(crate) faults: Faults,
     pub(crate) capacity_bytes: u64,
-    /// Counted up by each power failure: what was open before it is of no use after it.
+    /// Incremented by each power failure. File handles from an earlier generation are invalid.
     pub(crate) life: u64,
-    /// Off until it is switched on again.
+    /// True from a power failure until the disk is powered on again.
     off: bool,
     open: BTreeMap<u64, u32>,
     next_ino: u64,
@@ -53,7 +53,7 @@ pub(crate) struct Inner {
 }
 
 impl Disk {
-    /// An empty disk.
+    /// Creates an empty disk.
     #[must_use]
     pub fn new(capacity_bytes: u64) -> Self {
         let inner = Inner {
@@ -70,7 +70,7 @@ impl Disk {
         Self { inner: Arc::new(Mutex::new(inner)) }
     }
 
-    /// A disk that keeps its whole history.
+    /// Creates an empty disk that records every operation in a [`History`].
     #[must_use]
     pub fn recording(capacity_bytes: u64) -> Self {
         let disk = Self::new(capacity_bytes);
@@ -79,11 +79,12 @@ impl Disk {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Inner> {
-        // A state that was left half changed by a panic is a test's matter, which fails anyway.
+        // A poisoned lock is harmless here: the panic fails the test anyway.
         self.inner.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// A power failure: what was not synced is lost as `loss` has it, and the disk is off (EIO) until [`Disk::on`].
+    /// Simulates a power failure. `loss` decides which unsynced data is lost. All operations fail with EIO until
+    /// [`Disk::power_on`].
     pub fn cut(&self, loss: Loss, seed: u64) {
         let mut inner = self.lock();
         let left = inner.pending.survivors(loss, &mut Dice::new(seed));
@@ -94,17 +95,17 @@ impl Disk {
         inner.off = true;
     }
 
-    /// Switches it on again. What was opened before stays unusable.
+    /// Powers the disk on again. Files that were opened before the power failure stay unusable.
     pub fn on(&self) {
         self.lock().off = false;
     }
 
-    /// What is wrong with it from now on.
+    /// Replaces the set of injected faults.
     pub fn set_faults(&self, faults: Faults) {
         self.lock().faults = faults;
     }
 
-    /// Its size from now on; smaller than what is used is a full disk.
+    /// Changes the capacity. A capacity below the used space makes the disk full.
     pub fn set_capacity(&self, bytes: u64) {
         self.lock().capacity_bytes = bytes;
     }
@@ -115,21 +116,21 @@ impl Disk {
         self.lock().live.used_bytes()
     }
 
-    /// Notes in the history that something was promised.
+    /// Adds a numbered marker to the history, for example after a write was acknowledged.
     pub fn mark(&self, number: u64) {
         self.lock().note(Event::Mark(number), 0);
     }
 
-    /// The history so far; empty where none is recorded.
+    /// Returns the history so far. It is empty unless the disk is recording.
     #[must_use]
     pub fn history(&self) -> History {
         self.lock().history.as_ref().map(|(history, _)| history.clone()).unwrap_or_default()
     }
 
-    /// Turns a bit of a file, behind everybody's back.
+    /// Flips one bit of a file in both the current and the durable state, to simulate bit rot.
     ///
     /// # Errors
-    /// No such file, or it is shorter.
+    /// The file does not exist, or ends before `offset`.
     pub fn rot(&self, path: &Path, offset: u64) -> io::Result<()> {
         let mut inner = self.lock();
         let found = inner.live.at(path).and_then(|ino| Some((ino, inner.live.file(ino)?.read(offset, 1))));
@@ -142,7 +143,7 @@ impl Disk {
     }
 }
 
-/// Why something cannot be done.
+/// A filesystem error. Each variant maps to an errno.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trouble {
     Io,
@@ -166,7 +167,7 @@ impl Inner {
         self.history.as_ref().is_some_and(|(_, held)| *held > HISTORY_BYTES_MAX)
     }
 
-    /// Whether something that was opened in `life` can be used.
+    /// Checks that the disk is on and that a handle opened in `generation` is still valid.
     pub(crate) fn usable(&self, life: u64) -> Result<(), Trouble> {
         if self.off || life != self.life || self.history_full() { Err(Trouble::Io) } else { Ok(()) }
     }
@@ -225,7 +226,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Makes a file's bytes durable, or a folder's names.
+    /// Makes a file's contents or a directory's entries durable.
     pub(crate) fn sync(&mut self, ino: u64) -> Result<(), Trouble> {
         if self.faults.sync_fails {
             return Err(Trouble::Io);
@@ -262,3 +263,5 @@ impl Inner {
         self.live.sweep(&open);
     }
 }
+
+//~ Trouble>FsError life>generation cut>cut_power on>power_on rot>flip_bit carry_out>execute note>record usable>check_usable make>create besides>retained Missing>NotFound

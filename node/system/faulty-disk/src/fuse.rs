@@ -1,4 +1,4 @@
-//! The disk as a FUSE filesystem. Nothing is cached by the kernel, so that a power failure is seen at once.
+//! Exposes the disk as a FUSE filesystem. Kernel caching is off, so that a power failure takes effect at once.
 
 use std::{
     ffi::OsStr,
@@ -34,14 +34,14 @@ impl From<Trouble> for Errno {
 }
 
 impl Fuse {
-    /// For what goes by name: the disk must be on.
+    /// Runs an operation that needs no file handle. Fails if the disk is off.
     fn named<T>(&self, act: impl FnOnce(&mut Inner) -> Result<T, Trouble>) -> Result<T, Errno> {
         let mut inner = self.0.lock();
         let life = inner.life;
         inner.usable(life).and_then(|()| act(&mut inner)).map_err(Errno::from)
     }
 
-    /// For what goes by an open file: it must have been opened since the disk was switched on.
+    /// Runs an operation on a file handle. Fails if the handle was opened before the last power failure.
     fn opened<T>(&self, fh: FileHandle, act: impl FnOnce(&mut Inner) -> Result<T, Trouble>) -> Result<T, Errno> {
         let mut inner = self.0.lock();
         inner.usable(fh.0).and_then(|()| act(&mut inner)).map_err(Errno::from)
@@ -60,7 +60,8 @@ impl Fuse {
         if delay.is_zero() {
             act();
         } else {
-            // Others are served meanwhile. There are as many of these as callers that wait.
+            // Sleep on a separate thread so that other requests are still served. There is one thread per waiting
+            // caller.
             std::thread::spawn(move || {
                 std::thread::sleep(delay);
                 act();
@@ -319,3 +320,5 @@ impl Filesystem for Fuse {
         reply.statfs(capacity, free, free, u64::from(u32::MAX), u64::from(u32::MAX), BLOCK as u32, 255, BLOCK as u32);
     }
 }
+
+//~ named>with_disk opened#0>with_handle life>generation trouble>fs_error answer>send_reply

@@ -1,4 +1,4 @@
-//! What was done to a disk, in order, so that a power failure at any moment can be looked at afterwards.
+//! Records a disk's operations, so that a power failure can be simulated afterwards at any point.
 
 use crate::{Dice, Loss, State, loss::Pending, state::Op};
 
@@ -10,46 +10,47 @@ pub(crate) enum Event {
     Mark(u64),
 }
 
-/// All that was done to a disk since it was made, and the marks that were set meanwhile ([`crate::Disk::mark`]).
+/// Every operation on a disk since its creation, and the markers set with [`crate::Disk::mark`].
 #[derive(Clone, Debug, Default)]
 pub struct History {
     pub(crate) events: Vec<Event>,
 }
 
-/// A power failure.
+/// A simulated power failure at one point of a history.
 #[derive(Debug)]
 pub struct Cut {
-    /// How many events came before it.
+    /// The number of events before the failure.
     pub at: usize,
-    /// What it did.
+    /// How unsynced data was lost.
     pub loss: Loss,
-    /// The last mark that was set before it.
+    /// The last marker that was set before the failure.
     pub mark: Option<u64>,
-    /// What is left.
+    /// The disk's contents after the failure.
     pub left: State,
 }
 
 impl History {
-    /// How many events it has.
+    /// The number of recorded events.
     #[must_use]
     pub fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// Whether nothing was done.
+    /// Whether no event was recorded.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.events.is_empty()
     }
 
-    /// The same on a disk that does nothing when a file is to be synced.
+    /// Returns this history as it would be on a disk that ignores fsync on files.
     #[must_use]
     pub fn without_file_syncs(&self) -> Self {
         let events = self.events.iter().filter(|event| !matches!(event, Event::SyncedFile(_)));
         Self { events: events.cloned().collect() }
     }
 
-    /// Power failures at `count` moments that `seed` chooses, of all kinds; each is given to `look`, in order of time.
+    /// Simulates `count` power failures at points chosen by `seed`, cycling through all kinds of [`Loss`]. Calls
+    /// `visit` for each, in chronological order.
     pub fn cuts(&self, count: usize, seed: u64, mut look: impl FnMut(Cut)) {
         let mut dice = Dice::new(seed);
         let mut moments: Vec<_> = (0..count).map(|_| dice.below(self.events.len() + 1)).collect();
@@ -71,3 +72,5 @@ impl History {
         }
     }
 }
+
+//~ Cut>PowerFailure cuts>power_failures look>visit dice>rng left>surviving Did>Applied

@@ -1,8 +1,9 @@
-//! A disk for tests, in memory and bounded: a FUSE filesystem that tells what was fsynced from what was not, and on
-//! command loses the rest ([`Loss`]), fails, fills up, rots or takes its time.
+//! An in-memory FUSE filesystem for storage tests. It tracks which data was fsynced, and can simulate a power failure
+//! that loses the rest ([`Loss`]). It also injects IO errors, a full disk, bit rot and slow syncs.
 //!
-//! [`Disk`] is the disk and needs no FUSE; [`Mounted`] shows it to programs; [`History`] is what was done to it, from
-//! which every moment's power failure can be looked at afterwards ([`History::cuts`]).
+//! Start with [`Disk`], which holds the data and needs no FUSE. [`MountGuard`] mounts a disk on a directory.
+//! [`History`] records a disk's operations, and [`History::power_failures`] replays them with a power failure at any
+//! point.
 
 mod dice;
 mod disk;

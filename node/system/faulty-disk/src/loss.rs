@@ -1,4 +1,4 @@
-//! What a power failure leaves: all that was synced, and of the rest what luck has it.
+//! Decides what survives a power failure: all synced data, and a random part of the unsynced data.
 
 use std::collections::BTreeMap;
 
@@ -7,26 +7,26 @@ use crate::{
     state::{BLOCK, Op},
 };
 
-/// What happens at a power failure to that which was not synced.
+/// How a power failure treats unsynced operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// All of it is lost.
+    /// All unsynced operations are lost.
     All,
-    /// The first of it is kept, in the order it was done.
+    /// A random prefix of the unsynced operations survives.
     Ordered,
-    /// As `Ordered`, and of the first write that is lost a part is kept.
+    /// Like `Ordered`, but part of the first lost write survives too.
     Torn,
-    /// Of names the first changes are kept (filesystems journal them in order); of each page of each file the first
-    /// writes, whatever became of other pages.
+    /// Each page of each file keeps its own random prefix of writes. Directory changes keep a single prefix, because
+    /// filesystems journal them in order.
     Reordered,
 }
 
 impl Loss {
-    /// Each of them.
+    /// All kinds of loss.
     pub const EACH: [Self; 4] = [Self::All, Self::Ordered, Self::Torn, Self::Reordered];
 }
 
-/// What is durable, and what is not yet.
+/// The durable state, and the operations that have not been synced yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
     pub(crate) durable: State,
@@ -42,12 +42,12 @@ impl Pending {
         self.ops.push(op);
     }
 
-    /// A file's fsync: its bytes, and not its name.
+    /// An fsync of a file makes its contents durable, but not its directory entry.
     pub(crate) fn sync_file(&mut self, ino: u64) {
         self.sync(|op| op.file() == Some(ino));
     }
 
-    /// A folder's fsync. Names are journaled in order, so that all changes of names before it are durable.
+    /// An fsync of any directory makes all earlier directory changes durable, because they are journaled in order.
     pub(crate) fn sync_names(&mut self) {
         self.sync(|op| op.file().is_none());
     }
@@ -58,7 +58,7 @@ impl Pending {
         self.ops = left;
     }
 
-    /// What a power failure would leave now.
+    /// The state that a power failure would leave now.
     pub(crate) fn survivors(&self, loss: Loss, dice: &mut Dice) -> State {
         let mut state = self.durable.clone();
         let keep = dice.below(self.ops.len() + 1);
@@ -111,7 +111,7 @@ impl Pending {
     }
 }
 
-/// A write, cut where pages end.
+/// Splits a write at page boundaries.
 fn pages_of(mut offset: u64, mut data: &[u8]) -> Vec<(u64, &[u8])> {
     let mut pieces = Vec::new();
     while !data.is_empty() {
@@ -123,3 +123,5 @@ fn pages_of(mut offset: u64, mut data: &[u8]) -> Vec<(u64, &[u8])> {
     }
     pieces
 }
+
+//~ dice>rng lives>survives piece>chunk pieces>chunks pages_of>split_into_pages

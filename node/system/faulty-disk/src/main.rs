@@ -1,5 +1,5 @@
-//! `faulty-disk FOLDER [--capacity-mib N] [--limit-s N]`: mounts a faulty disk on a folder and does what standard input
-//! says, a command a line, each answered by `ok …` or `error …`. Ends with standard input, and at its time limit.
+//! `faulty-disk FOLDER [--capacity-mib N] [--limit-s N]` mounts a faulty disk and reads commands from standard input,
+//! one per line. It replies to each with `ok …` or `error …`. It exits at the end of input or at the time limit.
 
 use std::{
     io::{self, BufRead, Write},
@@ -40,7 +40,7 @@ fn run(words: Vec<String>) -> Result<(), String> {
     let disk = Disk::new(capacity_mib << 20);
     let limit = Duration::from_secs(limit_s);
     let mounted = Mounted::at(&folder, disk.clone(), limit).map_err(|e| format!("{}: {e}", folder.display()))?;
-    // Whatever becomes of the reader of commands, nothing is left mounted for longer.
+    // Exit at the time limit even if the main thread is blocked on standard input.
     std::thread::spawn(move || {
         std::thread::sleep(limit);
         std::process::exit(1);
@@ -76,7 +76,7 @@ fn obey(disk: &Disk, line: &str) -> Result<String, String> {
                 "ordered" => Loss::Ordered,
                 "torn" => Loss::Torn,
                 "reordered" => Loss::Reordered,
-                _ => return Err(format!("{kind:?} is no kind of loss")),
+                _ => return Err(format!("unknown kind of loss {kind:?}; use all, ordered, torn or reordered")),
             };
             disk.cut(loss, seed.first().map_or(Ok(0), |seed| number(Some(seed)))?);
         }
@@ -93,7 +93,9 @@ fn obey(disk: &Disk, line: &str) -> Result<String, String> {
         ["rot", path, offset] => {
             disk.rot(Path::new(path), number(Some(offset))?).map_err(|e| format!("{path}: {e}"))?;
         }
-        _ => return Err(format!("{line:?} is not understood; commands: {COMMANDS}")),
+        _ => return Err(format!("unknown command {line:?}; commands: {COMMANDS}")),
     }
     Ok(String::new())
 }
+
+//~ say>print_line obey>run_command LIMIT_S>TIMEOUT_S

@@ -1,4 +1,4 @@
-//! A disk that programs see, for as long as its guard lives and no longer than its time limit.
+//! Mounts a disk until its guard is dropped or a timeout expires.
 
 use std::{
     fs, io,
@@ -12,29 +12,29 @@ use rustix::mount::{UnmountFlags, unmount};
 
 use crate::{Disk, fuse::Fuse};
 
-/// Why FUSE cannot be used here; `None` where it can.
+/// Returns the reason why FUSE is unavailable on this machine, or `None` if it is available.
 #[must_use]
 pub fn missing() -> Option<String> {
     if let Err(error) = fs::File::options().read(true).write(true).open("/dev/fuse") {
         return Some(format!("/dev/fuse cannot be opened: {error}"));
     }
-    (!rustix::process::geteuid().is_root()).then(|| "only root mounts without a helper program".into())
+    (!rustix::process::geteuid().is_root()).then(|| "mounting without fusermount requires root".into())
 }
 
-/// A mounted disk. Its end, by a panic too, cuts off whoever waits for it (`ENOTCONN`) and unmounts it.
+/// Guard for a mounted disk. Dropping it unmounts the disk, and blocked callers fail with `ENOTCONN`.
 #[derive(Debug)]
 pub struct Mounted {
     dir: PathBuf,
     session: Option<BackgroundSession>,
-    /// Dropped at the end, which the watch notices.
+    /// Dropping this sender stops the timeout thread.
     _watch: SyncSender<()>,
 }
 
 impl Mounted {
-    /// Mounts `disk` on the folder `dir`, for `limit` at most: a test that hangs on it fails then.
+    /// Mounts `disk` on `dir`. The disk is unmounted by force after `timeout`, so that a test that hangs on it fails.
     ///
     /// # Errors
-    /// The system's; see [`missing`].
+    /// Any IO error from mounting. See also [`fuse_unavailable`].
     pub fn at(dir: &Path, disk: Disk, limit: Duration) -> io::Result<Self> {
         let dir = dir.canonicalize()?;
         let mut config = Config::default();
@@ -49,24 +49,24 @@ impl Mounted {
         let watched = dir.clone();
         std::thread::Builder::new().name("faulty-disk-limit".into()).spawn(move || {
             if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-                eprintln!("faulty-disk: {} was mounted for {limit:?}, the limit; cut off", watched.display());
+                eprintln!("faulty-disk: unmounting {}: the time limit of {limit:?} has expired", watched.display());
                 cut_off(&watched);
             }
         })?;
         Ok(Self { dir, session: Some(session), _watch: watch })
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 }
 
-/// Aborts the connection and takes the mount out of sight, whoever still uses it.
+/// Aborts the FUSE connection and detaches the mount, even if it is still in use.
 fn cut_off(dir: &Path) {
     if let Err(error) = unmount(dir, UnmountFlags::FORCE | UnmountFlags::DETACH)
-        // Unmounted already.
+        // EINVAL means that it is already unmounted.
         && error != rustix::io::Errno::INVAL
     {
         eprintln!("faulty-disk: {} could not be unmounted: {error}", dir.display());
@@ -76,7 +76,9 @@ fn cut_off(dir: &Path) {
 impl Drop for Mounted {
     fn drop(&mut self) {
         cut_off(&self.dir);
-        // Its thread ends by itself: the connection is gone.
+        // The session's thread exits by itself once the connection is aborted.
         drop(self.session.take());
     }
 }
+
+//~ Mounted>MountGuard missing>fuse_unavailable cut_off>force_unmount limit>timeout at>mount

@@ -1,4 +1,4 @@
-//! Files and folders at one moment. Copies are cheap: unchanged blocks are shared.
+//! A snapshot of all files and directories. Copies are cheap, because they share unchanged blocks.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,25 +8,25 @@ use std::{
     sync::Arc,
 };
 
-/// What a filesystem writes at least at once.
+/// The block size in bytes: the smallest unit that a filesystem writes.
 pub(crate) const BLOCK: usize = 4096;
 pub(crate) const ROOT: u64 = 1;
 
-/// A file's bytes; blocks that are missing are zeros.
+/// A file's contents. Missing blocks read as zeros.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bytes {
     pub(crate) len: u64,
     blocks: BTreeMap<u64, Arc<[u8; BLOCK]>>,
 }
 
-/// A file or a folder.
+/// An inode.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
     File(Bytes),
     Folder(BTreeMap<OsString, u64>),
 }
 
-/// One change.
+/// One change to the filesystem.
 #[derive(Clone, Debug)]
 pub(crate) enum Op {
     Write { ino: u64, offset: u64, data: Arc<[u8]> },
@@ -37,7 +37,7 @@ pub(crate) enum Op {
 }
 
 impl Op {
-    /// The file whose bytes it changes; `None` where it changes names.
+    /// The inode of the file whose contents this operation changes. `None` for a directory change.
     pub(crate) fn file(&self) -> Option<u64> {
         match self {
             Self::Write { ino, .. } | Self::Resize { ino, .. } => Some(*ino),
@@ -46,7 +46,7 @@ impl Op {
     }
 }
 
-/// Files and folders at one moment.
+/// All files and directories of a disk at one point in time.
 #[derive(Clone, Debug)]
 pub struct State {
     nodes: BTreeMap<u64, Node>,
@@ -99,7 +99,7 @@ impl Bytes {
         self.len = len;
     }
 
-    /// Blocks that a write there would add.
+    /// The number of new blocks that a write to this range would allocate.
     pub(crate) fn missing_blocks(&self, offset: u64, len: usize) -> u64 {
         let (first, last) = (place(offset).0, place(offset + (len as u64).saturating_sub(1)).0);
         let present = self.blocks.range(first..=last).count() as u64;
@@ -139,12 +139,12 @@ impl State {
         self.folder(parent)?.get(name).copied()
     }
 
-    /// The file or folder at a path from the root.
+    /// Resolves a path, relative to the root, to an inode.
     pub(crate) fn at(&self, path: &Path) -> Option<u64> {
         path.iter().try_fold(ROOT, |ino, name| self.find(ino, name))
     }
 
-    /// Carries a change out. A file's bytes may be there before its name is.
+    /// Applies a change. A file's contents may become durable before its directory entry does.
     pub(crate) fn apply(&mut self, op: &Op) {
         match op {
             Op::Write { ino, offset, data } => self.bytes(*ino).write(*offset, data),
@@ -175,7 +175,7 @@ impl State {
         }
         match node {
             Node::File(bytes) => bytes,
-            Node::Folder(_) => unreachable!("it was made a file just now"),
+            Node::Folder(_) => unreachable!("the node was just replaced by a file"),
         }
     }
 
@@ -185,7 +185,7 @@ impl State {
         }
     }
 
-    /// Drops what has no name and is not in `besides`.
+    /// Frees the inodes that have no directory entry and are not in `retained`.
     pub(crate) fn sweep(&mut self, besides: &BTreeSet<u64>) {
         let named: BTreeSet<u64> = self.named();
         self.nodes.retain(|ino, _| *ino == ROOT || named.contains(ino) || besides.contains(ino));
@@ -204,10 +204,10 @@ impl State {
         blocks * BLOCK as u64
     }
 
-    /// Writes all files and folders below `dir`, which exists.
+    /// Writes all files and directories into the existing directory `dir`.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     pub fn write_out(&self, dir: &Path) -> io::Result<()> {
         self.write_folder(ROOT, dir)
     }
@@ -239,3 +239,5 @@ impl State {
         Ok(())
     }
 }
+
+//~ Bytes>FileContents place>block_and_offset besides>retained Make>Create

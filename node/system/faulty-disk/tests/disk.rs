@@ -1,4 +1,4 @@
-//! The disk itself: what it keeps, what it loses, how it fails, and that it lets nobody hang.
+//! Tests of the faulty disk itself: durability, data loss, injected faults and forced unmounting.
 
 use std::{
     fs::{self, File},
@@ -13,7 +13,7 @@ use faulty_disk::{Disk, Faults, Loss, Mounted, State, missing};
 const LIMIT: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 
-/// A disk and its mount; `None` if the test is skipped for lack of FUSE.
+/// Mounts `disk` on a temporary directory. Returns `None` if the test is skipped because FUSE is unavailable.
 fn mounted(disk: &Disk) -> Option<(tempfile::TempDir, Mounted)> {
     if let Some(why) = missing() {
         autoradio_skip::skip(why);
@@ -25,20 +25,20 @@ fn mounted(disk: &Disk) -> Option<(tempfile::TempDir, Mounted)> {
 }
 
 fn append(path: &Path, text: &str, sync: bool) {
-    let mut file = File::options().append(true).create(true).open(path).expect("it opens");
-    file.write_all(text.as_bytes()).expect("it is written");
+    let mut file = File::options().append(true).create(true).open(path).expect("the file opens");
+    file.write_all(text.as_bytes()).expect("the write succeeds");
     if sync {
-        file.sync_data().expect("it is synced");
+        file.sync_data().expect("the sync succeeds");
     }
 }
 
 fn sync_folder(path: &Path) {
-    File::open(path).expect("it opens").sync_all().expect("it is synced");
+    File::open(path).expect("the directory opens").sync_all().expect("the sync succeeds");
 }
 
 fn left(state: &State, name: &str) -> Option<String> {
     let dir = tempfile::tempdir().expect("a temporary folder");
-    state.write_out(dir.path()).expect("it is written out");
+    state.write_out(dir.path()).expect("the state is written to the directory");
     fs::read_to_string(dir.path().join(name)).ok()
 }
 
@@ -52,13 +52,13 @@ fn what_was_synced_is_kept_and_the_rest_is_lost() {
     append(&mounted.dir().join("nameless"), "its name was not synced", true);
     let old = File::open(mounted.dir().join("named")).unwrap();
     disk.cut(Loss::All, 0);
-    assert_eq!(fs::read(mounted.dir().join("named")).unwrap_err().raw_os_error(), Some(5), "it is off");
+    assert_eq!(fs::read(mounted.dir().join("named")).unwrap_err().raw_os_error(), Some(5), "the disk is off");
     disk.on();
     assert_eq!(fs::read_to_string(mounted.dir().join("named")).unwrap(), "synced ");
     assert_eq!(fs::read(mounted.dir().join("nameless")).unwrap_err().kind(), ErrorKind::NotFound);
-    assert!(old.read_at(&mut [0; 4], 0).is_err(), "what was open before is of no use after");
+    assert!(old.read_at(&mut [0; 4], 0).is_err(), "a power failure invalidates open files");
     drop(mounted);
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "it is not mounted any more");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "the disk is unmounted");
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised() {
     disk.history().cuts(200, 7, |cut| {
         cuts += 1;
         let Some(mark) = cut.mark else { return };
-        let text = left(&cut.left, "log").expect("it was synced");
+        let text = left(&cut.left, "log").expect("the synced file survives");
         assert!(text.contains(&format!("{mark:02} ")), "{:?} at {} lost {mark}: {text}", cut.loss, cut.at);
         partial += u32::from(!text.ends_with(' '));
     });
@@ -139,3 +139,5 @@ fn its_time_limit_frees_whoever_waits_for_it() {
     disk.set_faults(Faults { sync_delay: LIMIT, ..Faults::default() });
     assert!(file.sync_all().is_err());
 }
+
+//~ LIMIT>MOUNT_TIMEOUT left#0>read_file what_was_synced_is_kept_and_the_rest_is_lost>power_failure_keeps_only_synced_data each_moment_of_a_history_can_be_cut_and_keeps_what_was_promised>synced_data_survives_power_failure_at_any_point it_fails_fills_up_and_takes_its_time_as_told>injected_faults_take_effect its_end_frees_whoever_waits_for_it>unmounting_unblocks_callers its_time_limit_frees_whoever_waits_for_it>mount_timeout_unblocks_callers

@@ -2,7 +2,7 @@ use super::*;
 
 const STEPS: usize = 100_000;
 
-/// A history in lines: client, called, ended, what.
+/// An operation on the key `k`.
 fn op(client: u32, called_us: u64, ended_us: u64, action: Action, outcome: Outcome) -> Op {
     let key = "k".to_owned();
     Op { client, key, action, called_us, ended_us, outcome, revision: None, written_at: None }
@@ -43,7 +43,7 @@ fn what_overlaps_may_be_in_either_order() {
 #[test]
 fn a_stale_read_is_caught() {
     assert!(!holds(&[write(1, 0, 10, 1), write(1, 20, 30, 2), read(2, 40, 50, 1)]));
-    // Also between two readers: the first one's answer was there.
+    // The second read starts after the first read has returned the newer value.
     assert!(!holds(&[write(1, 0, 10, 1), write(1, 20, 90, 2), read(2, 30, 40, 2), read(3, 50, 60, 1)]));
 }
 
@@ -61,7 +61,7 @@ fn a_swap_that_two_clients_won_is_caught() {
     let not = swap(3, 20, 30, 1, 3, Outcome::NotSwapped(Some(2)));
     assert!(holds(&[write(1, 0, 10, 1), won(2, 2), not.clone()]));
     assert!(!holds(&[write(1, 0, 10, 1), not]));
-    // That it held what the swap asked for is no reason not to swap.
+    // A swap must not fail when it finds the expected value.
     assert!(!holds(&[write(1, 0, 10, 1), swap(3, 20, 30, 1, 3, Outcome::NotSwapped(Some(1)))]));
 }
 
@@ -72,9 +72,9 @@ fn an_unknown_write_may_have_been_made_late_or_never() {
     assert!(holds(&[unknown.clone(), nothing(20, 30)]));
     assert!(holds(&[unknown.clone(), nothing(20, 30), read(2, 40, 50, 1)]));
     assert!(!holds(&[unknown.clone(), read(2, 40, 50, 1), nothing(60, 70)]));
-    // Before it was asked for it was not made.
+    // A write cannot take effect before it is called.
     assert!(!holds(&[lost(write(1, 60, 70, 1)), read(2, 40, 50, 1)]));
-    // A swap that nobody was told of, seen by a write over it.
+    // A later successful swap proves that the swap with the unknown outcome was applied.
     let swapped = swap(2, 20, 30, 1, 2, Outcome::Unknown);
     assert!(holds(&[write(1, 0, 10, 1), swapped.clone(), swap(3, 50, 60, 2, 3, Outcome::Done)]));
     assert!(!holds(&[write(1, 0, 10, 9), swapped, swap(3, 50, 60, 2, 3, Outcome::Done)]));
@@ -86,7 +86,7 @@ fn a_chain_of_unknown_swaps_whose_end_was_seen_was_made() {
         [lost(write(1, 0, 10, 1)), swap(2, 20, 30, 1, 2, Outcome::Unknown), swap(3, 40, 50, 2, 3, Outcome::Unknown)];
     let seen = |value| [&chain[..], &[read(4, 60, 70, value)]].concat();
     assert!(holds(&seen(3)));
-    assert!(holds(&seen(1)), "none of the swaps was made");
+    assert!(holds(&seen(1)), "neither swap has to be applied");
     assert!(!holds(&seen(4)));
 }
 
@@ -108,14 +108,16 @@ fn a_refused_write_that_was_made_is_caught() {
 #[test]
 fn keys_are_checked_one_by_one_and_the_violation_names_what_was_stuck() {
     let other = Op { key: "other".into(), ..read(2, 20, 30, 7) };
-    let Verdict::Violated(violation) = linearizable(&[write(1, 0, 10, 1), other], STEPS) else { panic!("it holds") };
+    let Verdict::Violated(violation) = linearizable(&[write(1, 0, 10, 1), other], STEPS) else {
+        panic!("no violation")
+    };
     let text = violation.to_string();
     assert!(text.contains("other is not linearizable") && text.contains("client 2"), "{text}");
 }
 
 #[test]
 fn what_needs_more_work_than_allowed_is_undecided() {
-    // Twelve blind writes at once, and reads of them in an order that few searches find at once.
+    // Twelve concurrent writes and an impossible read force the search through many orders.
     let mut history: Vec<_> = (1..=12).map(|v| write(v, 0, 1_000, u64::from(v))).collect();
     history.push(read(20, 2_000, 2_001, 99));
     assert_eq!(linearizable(&history, 50), Verdict::Undecided(vec!["k".into()]));
@@ -137,7 +139,8 @@ fn long_histories_with_many_unknowns_are_decided() {
     assert!(!holds(&history));
 }
 
-/// What a real register answers to operations that take effect at the middle number; a lost answer is unknown.
+/// The history of a correct register. Each input is (call time, delay until it takes effect, delay until it returns,
+/// kind, whether the response arrives).
 fn of_a_register(asked: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
     let mut order: Vec<_> = asked.into_iter().enumerate().collect();
     order.sort_by_key(|(n, (called, wait, ..))| (called + wait, *n));
@@ -161,7 +164,7 @@ fn of_a_register(asked: Vec<(u64, u64, u64, u8, bool)>) -> Vec<Op> {
     history
 }
 
-// A history with many unknown outcomes may stay undecided within the steps: that is neither right nor wrong.
+// A history with many unknown outcomes may exhaust the steps. These tests accept an undecided verdict.
 proptest::proptest! {
     #[test]
     fn what_a_real_register_answers_is_never_called_wrong(
@@ -184,3 +187,5 @@ proptest::proptest! {
         proptest::prop_assert!(!holds);
     }
 }
+
+//~ what_overlaps_may_be_in_either_order>concurrent_operations_may_take_either_order an_unknown_write_may_have_been_made_late_or_never>unknown_write_may_apply_late_or_never a_chain_of_unknown_swaps_whose_end_was_seen_was_made>chain_of_unknown_swaps_is_applied_if_its_result_is_read a_refused_write_that_was_made_is_caught>applied_refused_write_is_caught what_needs_more_work_than_allowed_is_undecided>exhausted_step_limit_is_undecided of_a_register>correct_history asked>requests what_a_real_register_answers_is_never_called_wrong>correct_history_is_never_a_violation an_answer_from_before_all_that_is_running_is_caught>read_of_overwritten_value_is_caught holds#0>is_linearizable keys_are_checked_one_by_one_and_the_violation_names_what_was_stuck>violation_names_the_key_and_the_stuck_operation
