@@ -1,4 +1,5 @@
-//! Where the others were last known to be, in a file: for a node that cannot read its snapshot, which says so, too.
+//! Caches the peers' addresses in a file. A node whose snapshot is unreadable has lost its membership list, and needs
+//! this file to fetch a new snapshot.
 
 use std::{collections::BTreeMap, io, path::Path};
 
@@ -18,14 +19,14 @@ struct Known {
 }
 
 impl Consensus {
-    /// The members' peer URLs when the node in `dir` last ran. Opens nothing else.
+    /// The members' peer URLs as of the last run of the node in `dir`. Does not open the store.
     #[must_use]
     pub fn last_known_peers(dir: &Path) -> BTreeMap<NodeId, String> {
         read(dir)
     }
 }
 
-/// The addresses in the file; none where it is missing or says nothing that this program understands.
+/// Reads the cached addresses. The result is empty if the file is missing, invalid or in a newer format.
 pub(crate) fn read(dir: &Path) -> BTreeMap<NodeId, String> {
     let known = std::fs::read(dir.join(FILE)).ok().and_then(|bytes| serde_json::from_slice::<Known>(&bytes).ok());
     let addresses = known.filter(|known| known.format <= FORMAT).map(|known| known.addresses).unwrap_or_default();
@@ -37,7 +38,7 @@ fn write(dir: &Path, addresses: &BTreeMap<NodeId, String>) -> io::Result<()> {
     files::replace(&dir.join(FILE), &serde_json::to_vec(&Known { format: FORMAT, addresses })?)
 }
 
-/// Keeps the file up to date until the consensus stops.
+/// Spawns a task that keeps the file up to date until the consensus stops.
 pub(crate) fn keep(dir: std::path::PathBuf, mut status: watch::Receiver<RaftStatus>) {
     tokio::spawn(async move {
         let mut written = read(&dir);
@@ -47,10 +48,10 @@ pub(crate) fn keep(dir: std::path::PathBuf, mut status: watch::Receiver<RaftStat
                 let (dir, now) = (dir.clone(), addresses.clone());
                 match tokio::task::spawn_blocking(move || write(&dir, &now)).await {
                     Ok(Ok(())) => {}
-                    Ok(Err(error)) => tracing::warn!(%error, "the others' addresses could not be written down"),
-                    Err(error) => tracing::warn!(%error, "the others' addresses could not be written down"),
+                    Ok(Err(error)) => tracing::warn!(%error, "failed to save the peer addresses"),
+                    Err(error) => tracing::warn!(%error, "failed to save the peer addresses"),
                 }
-                // Tried again with the next change.
+                // A failed write is retried only when the addresses change again.
                 written = addresses;
             }
             if status.changed().await.is_err() {
@@ -75,3 +76,5 @@ mod tests {
         assert!(read(dir.path()).is_empty());
     }
 }
+
+//~ Known>PeersFile keep>spawn_writer they_come_back_and_garbage_is_nothing>addresses_round_trip_and_invalid_file_reads_as_empty

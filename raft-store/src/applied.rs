@@ -1,5 +1,5 @@
-//! Who waits until this node has applied an entry is told as soon as it is, and once: a channel of the whole status would
-//! wake all who wait with every entry.
+//! Lets tasks wait until this node has applied a log index. Each waiter is woken once. Watching the status channel
+//! instead would wake every waiter for every entry.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,10 +11,10 @@ use crate::threads::{
     atomic::{AtomicU64, Ordering},
 };
 
-/// Waiters that may have given up meanwhile, until those that have are looked for.
+/// When this many waiters are registered, those that were cancelled are removed.
 const GIVEN_UP_MAX: usize = 4_096;
 
-/// How far this node has applied its log. Clones are one.
+/// The index of the last applied entry. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Applied {
     inner: Arc<Inner>,
@@ -35,14 +35,14 @@ struct Waiting {
 
 impl Applied {
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.inner.waiting.lock().expect("nothing panics while it holds the waiters")
+        self.inner.waiting.lock().expect("the waiter lock is not poisoned")
     }
 
     pub(crate) fn index(&self) -> LogIndex {
         self.inner.index.load(Ordering::Acquire)
     }
 
-    /// Everything up to `index` is applied.
+    /// Records that all entries up to `index` are applied, and wakes their waiters.
     pub(crate) fn reached(&self, index: LogIndex) {
         let due = {
             let mut waiting = self.waiting();
@@ -52,28 +52,28 @@ impl Applied {
             waiting.count -= due.values().map(Vec::len).sum::<usize>();
             due
         };
-        // Who does not wait any more need not be told.
+        // Sending fails only if the waiter was cancelled.
         for waiter in due.into_values().flatten() {
             let _told = waiter.send(());
         }
     }
 
-    /// Nothing more will be applied.
+    /// Fails all current and future waits for entries that are not applied yet.
     pub(crate) fn close(&self) {
         let over = Waiting { closed: true, ..Waiting::default() };
         let waited = std::mem::replace(&mut *self.waiting(), over);
-        // Who waited is told by this, and not while the lock is held.
+        // Dropping the senders wakes the waiters. Do that after the lock is released.
         drop(waited);
     }
 
-    /// Waits until `index` is applied; whether it is: nothing more may be.
+    /// Waits until `index` is applied. Returns false if the consensus stopped first.
     pub(crate) async fn wait(&self, index: LogIndex) -> bool {
         if self.index() >= index {
             return true;
         }
         let told = {
             let mut waiting = self.waiting();
-            // Reached meanwhile: the index moves under this lock.
+            // Check again under the lock, because the index only advances while the lock is held.
             if self.index() >= index || waiting.closed {
                 return self.index() >= index;
             }
@@ -98,7 +98,7 @@ mod tests {
     async fn each_is_told_when_its_own_entry_is_applied() {
         let applied = Applied::default();
         applied.reached(3);
-        assert!(applied.wait(3).await, "it is already");
+        assert!(applied.wait(3).await, "entry 3 is already applied");
         let wait = |index| {
             let applied = applied.clone();
             tokio::spawn(async move { applied.wait(index).await })
@@ -110,9 +110,9 @@ mod tests {
         applied.reached(4);
         applied.reached(6);
         assert!(five.await.expect("no panic"));
-        assert_eq!(applied.waiting().count, 1, "the other waits on");
+        assert_eq!(applied.waiting().count, 1, "the waiter for entry 9 remains");
         applied.close();
-        assert!(!nine.await.expect("no panic"), "nothing more comes");
+        assert!(!nine.await.expect("no panic"), "closing fails the remaining waiter");
         assert!(applied.wait(6).await && !applied.wait(7).await);
     }
 
@@ -126,3 +126,5 @@ mod tests {
         assert!(applied.waiting().count <= 1);
     }
 }
+
+//~ Applied>AppliedIndex Waiting>Waiters GIVEN_UP_MAX>PRUNE_THRESHOLD reached>advance_to told>receiver _told>_sent each_is_told_when_its_own_entry_is_applied>waiter_wakes_when_its_entry_is_applied who_has_given_up_takes_no_room>cancelled_waiters_are_pruned given_up>timed_out

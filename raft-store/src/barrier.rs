@@ -1,5 +1,5 @@
-//! Linearizable reads share rounds of heartbeats, as in etcd's `linearizableReadLoop`: one round is in flight, and all
-//! who come meanwhile share the next one.
+//! Batches the read-index requests of linearizable reads, like etcd's `linearizableReadLoop`. One heartbeat round is in
+//! flight at a time. All readers that arrive meanwhile share the next round.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -8,19 +8,19 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{ConsensusError, critical_tasks::CriticalTask};
 
-/// Readers that may wait at once; more than a node has connections.
+/// The queue length for readers. It exceeds the number of connections that a node can have.
 const WAITERS_MAX: usize = 65_536;
 
 type Answer = Result<LogIndex, Arc<ConsensusError>>;
 
-/// The way to the shared rounds. Cheap to clone; the task behind it ends with the last clone.
+/// Handle to the task that runs the rounds. Cheap to clone. The task ends when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Barrier {
     waiters: mpsc::Sender<oneshot::Sender<Answer>>,
 }
 
 impl Barrier {
-    /// `round` confirms leadership and gives the read index.
+    /// Spawns the task. `round` confirms leadership and returns the read index.
     pub(crate) fn start<F>(vital: CriticalTask, round: impl Fn() -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<LogIndex, ConsensusError>> + Send,
@@ -28,8 +28,8 @@ impl Barrier {
         let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<Answer>>(WAITERS_MAX);
         tokio::spawn(async move {
             while let Some(first) = receiver.recv().await {
-                // Those that are ready to ask, too, have their turn first: the first of a burst would go alone, and the
-                // others wait until it is back.
+                // Let other runnable readers enqueue first. Otherwise the first reader of a burst would get a round to
+                // itself, and the rest would wait for it.
                 tokio::task::yield_now().await;
                 let mut waiting = vec![first];
                 while let Ok(next) = receiver.try_recv() {
@@ -37,7 +37,7 @@ impl Barrier {
                 }
                 let answer = round().await.map_err(Arc::new);
                 for waiter in waiting {
-                    // Who does not wait any more needs no answer.
+                    // Sending fails only if the reader was cancelled.
                     drop(waiter.send(answer.clone()));
                 }
             }
@@ -48,7 +48,7 @@ impl Barrier {
 
     pub(crate) async fn pass(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
         let (sender, receiver) = oneshot::channel();
-        let stopped = || ConsensusError::Stopped("reads are not served any more".into());
+        let stopped = || ConsensusError::Stopped("reads are no longer served".into());
         let wait = async {
             self.waiters.send(sender).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())
@@ -96,7 +96,9 @@ mod tests {
     #[tokio::test]
     async fn a_round_that_never_ends_is_a_timeout() {
         let barrier = Barrier::start(vital(), || async { std::future::pending().await });
-        let error = barrier.pass(Duration::from_millis(10)).await.expect_err("no answer");
+        let error = barrier.pass(Duration::from_millis(10)).await.expect_err("the round never completes");
         assert!(matches!(error, ConsensusError::Timeout(_)));
     }
 }
+
+//~ Barrier>ReadBarrier Answer>RoundResult pass>read_index vital>critical_task

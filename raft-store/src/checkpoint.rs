@@ -1,4 +1,4 @@
-//! The thread that carries what the journal has into the database, so that the journal's files can be written again.
+//! The checkpoint thread. It copies journaled cells into the database, so that the journal's files can be reused.
 
 use std::{io, sync::Arc};
 
@@ -15,47 +15,48 @@ use crate::{
     },
 };
 
-/// What is written at once. sled uses a place again when what was there is elsewhere too by its own account, which is
-/// before our fdatasync: the less is between two of them, the less there can be of that.
+/// Bytes written between two syncs. sled reuses disk space as soon as it has flushed the replacement, which is before
+/// our fdatasync. Frequent syncs keep that window small.
 const SYNC_EVERY_BYTES: usize = 256 * 1024;
-/// What a cell counts at least, removed ones too: sled writes a page anew for each, and keeps the old ones in memory until all of a part
-/// are written (24 MiB for 5,000 at once, which the allocator does not give back).
+/// The minimum size that a cell counts as, even a removed one. sled rewrites a page for each cell and keeps the old
+/// pages in memory until the whole batch is written. A batch of 5,000 cells takes 24 MiB, which the allocator does not
+/// return.
 const CELL_BYTES_MIN: usize = 1024;
 
-/// What is heard of it.
+/// A report from the checkpoint thread.
 enum Word {
-    /// So many bytes more are in the database.
+    /// This many more bytes were written to the database.
     Part(usize),
-    /// It is done, or failed.
+    /// The checkpoint finished or failed.
     Done(io::Result<()>),
 }
 
-/// The way to the thread; it is waited for when this is dropped.
+/// Handle to the checkpoint thread. Dropping it joins the thread.
 pub(crate) struct Checkpointer {
-    /// `None` only while it is dropped.
+    /// `None` only during `drop`.
     asked: Option<Sender<(u64, Picture)>>,
     words: Receiver<Word>,
     busy: bool,
-    /// What was carried since it was begun, and nothing was written for yet.
+    /// Bytes written by the current checkpoint that `keep_pace` has not consumed yet.
     credit_bytes: usize,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Checkpointer {
-    /// `moved` is told of each part that is carried.
+    /// Spawns the thread. It calls `on_progress` after each batch that it has written.
     pub(crate) fn start(
         recent: Arc<Mutex<Memtable>>,
         database: Database,
         mut sync: Sync,
         moved: Moved,
     ) -> io::Result<Self> {
-        // One is asked for at a time, and has as many words as parts.
+        // Unbounded channels are safe: there is one checkpoint at a time, with one report per batch.
         let ((asked, receiver), (sender, words)) = (channel::<(u64, Picture)>(), channel());
         let run = move || {
             while let Ok((upto, picture)) = receiver.recv() {
                 let part = |bytes| {
                     moved();
-                    // Who asked is gone with the disk.
+                    // Sending fails only if the disk was dropped.
                     drop(sender.send(Word::Part(bytes)));
                 };
                 let done = caught(|| carry(&recent, &database, &mut sync, (upto, &picture), &part));
@@ -68,17 +69,18 @@ impl Checkpointer {
         Ok(Self { asked: Some(asked), words, busy: false, credit_bytes: 0, thread: Some(thread) })
     }
 
-    /// Whether all is carried that was begun.
+    /// Whether no checkpoint is running.
     pub(crate) fn is_idle(&self) -> bool {
         !self.busy
     }
 
-    /// Begins to carry the frames up to `upto`: what was there when they had been written, or somewhat later. All of it must be
-    /// durable in the journal: what is written over it meanwhile is not yet, and what it stands in the place of would be nowhere.
-    /// One is carried at a time.
+    /// Starts a checkpoint of the frames up to `upto`, after waiting for the previous checkpoint.
+    ///
+    /// `contents` is the memtable as of frame `upto` or later. All of it must be durable in the journal. Otherwise an
+    /// unsynced value could hide a synced one, which would be lost when the journal file is reused.
     ///
     /// # Errors
-    /// Those of the one before, which is waited for.
+    /// The error of the previous checkpoint.
     pub(crate) fn begin(&mut self, upto: u64, picture: Picture) -> io::Result<()> {
         self.keep_pace(usize::MAX)?;
         self.asked.as_ref().and_then(|asked| asked.send((upto, picture)).ok()).ok_or_else(gone)?;
@@ -86,10 +88,10 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Waits until as many bytes more are carried, or all are.
+    /// Applies backpressure: waits until the checkpoint has written `bytes` more bytes or has finished.
     ///
     /// # Errors
-    /// The system's and the database's; nothing may be written over the journal then.
+    /// The checkpoint failed. The journal must not be overwritten after that.
     pub(crate) fn keep_pace(&mut self, bytes: usize) -> io::Result<()> {
         self.check()?;
         while self.busy && self.credit_bytes < bytes {
@@ -100,7 +102,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Fails where what was begun has failed meanwhile; does not wait.
+    /// Returns an error if the checkpoint has failed. Does not block.
     pub(crate) fn check(&mut self) -> io::Result<()> {
         loop {
             match self.words.try_recv() {
@@ -129,13 +131,13 @@ impl Drop for Checkpointer {
     fn drop(&mut self) {
         self.asked = None;
         if let Some(Err(_)) = self.thread.take().map(JoinHandle::join) {
-            tracing::error!("the thread that carries the journal into the database has panicked");
+            tracing::error!("the journal checkpoint thread panicked");
         }
     }
 }
 
 fn gone() -> io::Error {
-    io::Error::other("the thread that carries the journal into the database has ended")
+    io::Error::other("the journal checkpoint thread has exited")
 }
 
 fn carry(
@@ -153,7 +155,7 @@ fn carry(
             part_done(part.iter().map(size).sum());
         }
     }
-    // Last, and durable on its own: who finds it finds the cells.
+    // The checkpoint marker is written last and synced separately, so that it is never durable before its cells.
     database.set_carried(upto)?;
     sync.run()?;
     part_done(0);
@@ -161,12 +163,12 @@ fn carry(
     Ok(())
 }
 
-/// What a cell counts.
+/// The size that a cell counts as in a batch.
 fn size((key, value): &Carried) -> usize {
     (key.len() + value.as_ref().map_or(0, bytes::Bytes::len)).max(CELL_BYTES_MIN)
 }
 
-/// Cells in parts of about [`SYNC_EVERY_BYTES`].
+/// Splits cells into batches of about [`SYNC_EVERY_BYTES`].
 fn parts(cells: &[Carried]) -> impl Iterator<Item = &[Carried]> {
     let mut rest = cells;
     std::iter::from_fn(move || {
@@ -197,3 +199,5 @@ mod tests {
         assert!(parts(&[]).next().is_none());
     }
 }
+
+//~ Word>Report words>reports word>report hear>handle_report asked>requests recent>memtable moved>on_progress picture>contents carry>write_checkpoint gone>thread_exited parts>batches parts_are_all_and_none_is_much_too_large>batches_cover_all_cells_and_are_bounded

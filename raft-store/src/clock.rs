@@ -1,22 +1,22 @@
-//! A clock that runs on while the process is stopped, and while the machine sleeps.
+//! A monotonic clock that keeps running while the process is stopped or the machine is suspended.
 
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::Instant;
 
-/// A moment of a [`Clock`], counted from a beginning of its own.
+/// A reading of a [`Clock`], relative to that clock's own origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment(Duration);
 
 impl Moment {
-    /// How long after `earlier` it is; nothing where it is before.
+    /// The time elapsed since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// In whole milliseconds of the clock.
+    /// Whole milliseconds since the clock's origin.
     #[must_use]
     pub fn as_millis(self) -> u64 {
         u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX)
@@ -31,17 +31,17 @@ impl std::ops::Add<Duration> for Moment {
     }
 }
 
-/// What promises between nodes are counted by. Its hands are never set, and never stand still while others' run on.
+/// The clock that measures leases. It is never adjusted, and never pauses while other nodes' clocks advance.
 #[derive(Clone, Copy, Debug)]
 pub enum Clock {
-    /// The machine's, since it was started (`CLOCK_BOOTTIME`).
+    /// Time since the machine booted (`CLOCK_BOOTTIME`).
     Machine,
-    /// tokio's, since this instant: for simulations, whose time is tokio's.
+    /// tokio's time since this instant, for simulations that control tokio's clock.
     Tokio(Instant),
 }
 
 impl Clock {
-    /// The time now.
+    /// Reads the clock.
     #[must_use]
     pub fn now(self) -> Moment {
         match self {
@@ -53,3 +53,5 @@ impl Clock {
         }
     }
 }
+
+//~ beginning>origin

@@ -1,8 +1,9 @@
-//! That an entry is committed, told with the answer to who proposed it.
+//! Commit notices, which the leader attaches to its response to a forwarded proposal.
 //!
-//! A follower that forwarded a proposal answers when it has applied it itself, and hears of the commit in an append that the
-//! leader sends after its answer. So the answer carries such an append: without entries, from the leader of the entry's term,
-//! with the entry as what comes before and as what is committed. Like any append it may come late, twice or never.
+//! A follower that forwarded a proposal responds to its client only after it has applied the entry itself. Normally it
+//! would learn of the commit from the next append, which the leader sends after its response. To save that wait, the
+//! response carries an empty append from the leader of the entry's term, with the entry as both `prev_log_id` and
+//! `leader_commit`. Like any append, the notice may arrive late, twice or never.
 
 use autoradio_machine::LogIndex;
 use bytes::Bytes;
@@ -16,10 +17,10 @@ use crate::{
 };
 
 impl Consensus {
-    /// What a follower is sent that forwarded this proposal here, to the leader that wrote it.
+    /// On the leader that wrote `proposed`: builds the notice for the follower that forwarded the proposal.
     ///
     /// # Errors
-    /// `Stopped` where it cannot be encoded.
+    /// `Stopped` if the notice cannot be encoded.
     pub fn commit_notice(&self, proposed: &Proposed) -> Result<Bytes, ConsensusError> {
         let (node_id, Proposed { index, term, .. }) = (self.with_status(|status| status.node_id), proposed);
         let entry = LogId::new(CommittedLeaderId::new(*term, node_id), *index);
@@ -32,13 +33,13 @@ impl Consensus {
         network::encode(&append).map_err(|error| stopped(error.to_string()))
     }
 
-    /// Takes it in, unless it is known already that the entry at `index` is committed.
+    /// On a follower: processes a notice, unless the entry at `index` is already known to be committed.
     ///
     /// # Errors
     /// As [`Consensus::handle`].
     pub fn take_commit_notice(&self, index: LogIndex, notice: Bytes) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
-            // Many proposals share an entry: one notice of it is enough.
+            // Many proposals share an entry, and one notice per entry is enough.
             if self.noticed.fetch_max(index, std::sync::atomic::Ordering::Relaxed) >= index
                 || self.applied_index() >= index
             {
@@ -48,3 +49,5 @@ impl Consensus {
         })
     }
 }
+
+//~ take_commit_notice>handle_commit_notice

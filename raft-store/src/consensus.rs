@@ -1,4 +1,4 @@
-//! A node's consensus as the daemon uses it.
+//! [`Consensus`], the daemon's handle to its Raft node.
 
 use std::{
     collections::BTreeMap,
@@ -47,29 +47,29 @@ use crate::{
     votes::Votes,
 };
 
-/// How long a closing store is waited for.
+/// How long shutdown waits for the flusher thread.
 const CLOSE_LIMIT: Duration = Duration::from_secs(3);
-/// How often it is looked at meanwhile.
+/// How often shutdown checks whether the flusher thread has exited.
 const CLOSE_LOOK: Duration = Duration::from_millis(2);
-/// How long a snapshot is waited for before it is asked for again.
+/// How long to wait for a snapshot before triggering it again.
 const SNAPSHOT_AGAIN: Duration = Duration::from_millis(500);
-/// The largest command: etcd's 1.5 MiB for a request, and room for what encloses it.
+/// The largest command: etcd's request limit of 1.5 MiB, plus room for the envelope.
 const COMMAND_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// An applied proposal.
+/// The result of a proposal that was committed and applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposed {
-    /// Where in the log it stands.
+    /// The log index of the entry that contains the command.
     pub index: LogIndex,
-    /// The term of the leader that wrote it there.
+    /// The term of the leader that appended the entry.
     pub term: u64,
-    /// The store's revision after it.
+    /// The store's revision after the command.
     pub revision: Revision,
-    /// The machine's answer.
+    /// The state machine's response.
     pub response: Response,
 }
 
-/// A node's consensus: cheap to clone, all clones are one.
+/// A handle to this node's Raft instance. Clones are cheap and share the same instance.
 #[derive(Clone)]
 pub struct Consensus {
     pub(crate) raft: Raft<TypeConfig>,
@@ -85,7 +85,7 @@ pub struct Consensus {
     pub(crate) waits: DiskWaits,
     pub(crate) end: End,
     applied: Applied,
-    /// The newest entry of which a notice of commit was taken in.
+    /// The highest log index for which a commit notice was processed.
     pub(crate) noticed: Arc<AtomicU64>,
     /// The disk space that a partly received snapshot takes.
     pub(crate) received_bytes: Arc<AtomicU64>,
@@ -95,14 +95,14 @@ pub struct Consensus {
     pub(crate) giving: Giving,
     pub(crate) space: SpaceWatch,
     pub(crate) full_peers: FullPeers,
-    /// Ends what runs beside openraft, and all calls.
+    /// Cancelled at shutdown. Stops the background tasks and all outgoing RPCs.
     pub(crate) closing: CancellationToken,
     flusher: Arc<Mutex<Option<JoinHandle<()>>>>,
     /// Whether the first release used this folder before.
     pub is_upgraded_from_first_release: bool,
 }
 
-/// What was opened for a consensus to run on.
+/// The opened storage that a consensus runs on.
 struct Parts {
     log: LogStore,
     state: StateMachine,
@@ -127,10 +127,10 @@ impl Consensus {
         identity::lives(dir)
     }
 
-    /// Opens (or makes, with `identity`) the store in `options.dir` and starts the consensus.
+    /// Opens the store in `options.dir` and starts the consensus. A new store is created with `identity`.
     ///
     /// # Errors
-    /// [`StoreError`]; `Damaged` where the folder has another identity.
+    /// [`StoreError`], in particular `Foreign` if the folder belongs to another node.
     pub fn open(
         options: Options,
         identity: Identity,
@@ -153,7 +153,7 @@ impl Consensus {
             };
             let state = match read().await {
                 Err(StoreError::SnapshotLost { dir, reason, at_least, .. }) => {
-                    tracing::warn!(%reason, "asking the other nodes for a snapshot");
+                    tracing::warn!(%reason, "fetching a snapshot from the other nodes");
                     let mut nodes = addresses::read(&dir);
                     nodes.remove(&identity.node_id);
                     let fetched = snapshot_fetch::fetch(transport.as_ref(), &snapshots, &nodes, at_least).await;
@@ -163,7 +163,7 @@ impl Consensus {
                 }
                 state => state?,
             };
-            let handing_on = vitals.hold("the task that hands on where the disk is full");
+            let handing_on = vitals.hold("the task that transfers leadership when the disk is full");
             let erasing = vitals.hold("the task that erases deleted file content");
             let eraser = Eraser::new(state.erasures(), log.clone(), &options);
             let parts = Parts { log, state, snapshots, space, vitals, flusher: Some(flusher) };
@@ -175,8 +175,8 @@ impl Consensus {
         })
     }
 
-    /// Starts the consensus on storage of the caller's, which has the identity's history or none; `options.dir` is
-    /// only a name. For simulations: what a folder keeps is checked by [`Consensus::open`] alone.
+    /// Starts the consensus on storage that the caller provides, for simulations. The storage must be empty or belong
+    /// to `identity`, which only [`Consensus::open`] checks. `options.dir` is used only in messages.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -203,9 +203,9 @@ impl Consensus {
         parts: Parts,
     ) -> Result<Self, StoreError> {
         let Parts { log, mut state, snapshots, space, vitals, flusher } = parts;
-        state.vital = Some(vitals.hold("the task that applies what is committed").may_end());
+        state.vital = Some(vitals.hold("the task that applies committed entries").may_end());
         let wrong = |e: &dyn std::fmt::Display| StoreError::Io {
-            what: "checking the consensus' options".into(),
+            what: "validating the Raft options".into(),
             source: std::io::Error::other(e.to_string()),
         };
         let config = open::config(options, identity).validate().map_err(|e| wrong(&e))?;
@@ -226,13 +226,13 @@ impl Consensus {
         };
         let raft = Raft::new(identity.node_id, Arc::new(config), network, log, state)
             .await
-            // The log was read through before: this is the disk's failure.
+            // The whole log was validated earlier, so this is a disk failure and not corruption.
             .map_err(|e| unusable(&options.dir, &e))?;
         let open::Followed { status, leader } =
             open::follow(raft.metrics(), applied.clone(), quorum.clone(), vitals.clone());
         let (reads, writes) = (raft.clone(), raft.clone());
-        let barrier = Barrier::start(vitals.hold("the task that reads wait for"), move || read_round(reads.clone()));
-        let writing = vitals.hold("the task that writes what is proposed");
+        let barrier = Barrier::start(vitals.hold("the read index task"), move || read_round(reads.clone()));
+        let writing = vitals.hold("the proposal batching task");
         let proposals = Proposals::start(writing, move |commands| write_round(writes.clone(), fate.clone(), commands));
         let flusher = Arc::new(Mutex::new(flusher));
         let consensus = Self {
@@ -261,13 +261,14 @@ impl Consensus {
             flusher,
             is_upgraded_from_first_release,
         };
-        let (pulse, stand) = (vitals.hold("the leader's pulse"), vitals.hold("the task that misses a leader"));
+        let (pulse, stand) = (vitals.hold("the heartbeat task"), vitals.hold("the election task"));
         tokio::spawn(pulse.around(consensus.clone().pulse(options.heartbeat)));
         tokio::spawn(stand.around(consensus.clone().stand_when_missed(options.seed)));
         Ok(consensus)
     }
 
-    /// Makes a new cluster of these voters (id to peer address). Idempotent on a node that has a log already.
+    /// Initializes a new cluster with these voters (node id to peer address). Does nothing if the node already has a
+    /// log.
     ///
     /// # Errors
     /// [`ConsensusError`].
@@ -282,10 +283,10 @@ impl Consensus {
         })
     }
 
-    /// Proposes a command on the leader and waits until it is applied here. Commands that wait together share an entry.
+    /// Proposes a command on the leader and waits until it is applied locally. Concurrent commands share a log entry.
     ///
     /// # Errors
-    /// [`ConsensusError`]; `NotLeader`, `NoQuorum` and `NoSpace` only where the command was surely not carried out.
+    /// [`ConsensusError`]. `NotLeader`, `NoQuorum` and `NoSpace` guarantee that the command was not applied.
     pub fn propose<'a>(
         &'a self,
         command: &'a Command,
@@ -297,7 +298,7 @@ impl Consensus {
                 return Err(ConsensusError::TooLarge { bytes: command.len(), max: COMMAND_BYTES_MAX });
             }
             self.check_space()?;
-            // openraft's leader that is cut off would go on filling its log with what it cannot commit.
+            // An isolated openraft leader would keep appending entries that it cannot commit.
             if self.with_status(|status| status.role) == Role::Leader && !self.leads() {
                 return Err(ConsensusError::NoQuorum);
             }
@@ -306,8 +307,8 @@ impl Consensus {
         })
     }
 
-    /// On the leader: an index such that a read at a state that has applied it is linearizable.
-    /// One round of heartbeats serves all callers that wait (one in flight, one queued).
+    /// On the leader: returns the read index. A read is linearizable once the local state has applied that index.
+    /// Concurrent callers share heartbeat rounds: one round is in flight and one is queued.
     ///
     /// # Errors
     /// [`ConsensusError`].
@@ -320,12 +321,12 @@ impl Consensus {
     /// # Errors
     /// `Timeout`, `Stopped`.
     pub async fn wait_applied(&self, index: LogIndex, timeout: Duration) -> Result<(), ConsensusError> {
-        // Mostly it is already, and no timer is needed.
+        // Usually the index is already applied, which saves creating a timer.
         if self.applied.index() >= index || within(timeout, self.applied.wait(index)).await? {
             return Ok(());
         }
         let fatal = self.with_status(|status| status.fatal.clone());
-        Err(stopped(fatal.as_deref().unwrap_or("nothing is applied any more")))
+        Err(stopped(fatal.as_deref().unwrap_or("entries are no longer applied")))
     }
 
     /// The last entry that this node has applied.
@@ -334,50 +335,52 @@ impl Consensus {
         self.applied.index()
     }
 
-    /// Looks at the state as it is here. Holds nobody up; what takes long belongs off the runtime's threads all the same.
+    /// Calls `f` with the local state. Takes no lock, but a slow `f` should still run on a blocking thread.
     pub fn read<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
         self.machine.look(f)
     }
 
-    /// The state as it is here: it stays as it is for whoever has it, and costs the others nothing.
+    /// Returns an immutable snapshot of the local state. Holding it blocks neither readers nor writers.
     #[must_use]
     pub fn state(&self) -> Arc<Machine> {
         self.machine.now()
     }
 
-    /// The newest feature level that this node follows.
+    /// The highest feature level that this node supports.
     #[must_use]
     pub fn level_known(&self) -> Level {
         self.outdated.known
     }
 
-    /// Why this node applies nothing more, where its program is too old for what the others do.
+    /// If this node has stopped applying entries because its version is too old for the cluster, returns the
+    /// explanation.
     #[must_use]
     pub fn outdated(&self) -> Option<&str> {
         self.outdated.get()
     }
 
-    /// The status now.
+    /// The current status.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
         let now = RaftStatus::of(&self.raft.metrics().value(), &self.quorum);
-        // What ended without a reason has none there.
+        // openraft's metrics show no error after a panic or a lost critical task. Only the published status does.
         let over = self.with_status(|status| status.fatal.is_some().then(|| status.clone()));
         over.filter(|_| now.fatal.is_none()).unwrap_or(now)
     }
 
-    /// Looks at the status as it was some milliseconds ago, without a copy of it; `f` must be short.
+    /// Calls `f` with the published status, without cloning it. That status may be a few milliseconds old. `f` must be
+    /// quick.
     pub(crate) fn with_status<R>(&self, f: impl FnOnce(&RaftStatus) -> R) -> R {
         self.status.look(f)
     }
 
-    /// The last vote that this node gave, or has heard of.
+    /// The latest vote that this node has cast or seen.
     pub(crate) fn last_vote(&self) -> Vote {
         self.raft.metrics().look(|metrics| metrics.vote)
     }
 
-    /// Waits for a status, of which each is looked at as it comes: one that is some milliseconds old may be from before this
-    /// node led.
+    /// Waits until the status satisfies `predicate`. Reads openraft's metrics directly, because the published status
+    /// lags and may predate this node's leadership.
     pub(crate) async fn wait_for_status(
         &self,
         mut is_it: impl FnMut(&RaftStatus) -> bool,
@@ -392,17 +395,17 @@ impl Consensus {
         }
     }
 
-    /// The status as it changes, some milliseconds later (at least when role, leader, membership, applied index or `fatal`
-    /// change).
+    /// Subscribes to the status, which is published with a delay of a few milliseconds. It changes at least when the
+    /// role, leader, membership, applied index or `fatal` changes.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<RaftStatus> {
         self.status.clone()
     }
 
-    /// Answers an RPC of another node's consensus.
+    /// Handles a Raft RPC from another node and returns the encoded response.
     ///
     /// # Errors
-    /// `Stopped`, or a payload that cannot be read.
+    /// `Stopped` if the consensus has stopped or the payload cannot be decoded.
     pub fn handle(&self, kind: RpcKind, payload: Bytes) -> BoxFuture<'_, Result<Bytes, ConsensusError>> {
         Box::pin(async move {
             match kind {
@@ -428,7 +431,7 @@ impl Consensus {
             let written = async {
                 let mut status = self.status.clone();
                 loop {
-                    // While an older one is being written, openraft passes over what it is asked for: it is asked again.
+                    // openraft ignores the trigger while it is still writing an older snapshot, so repeat it.
                     self.raft.trigger().snapshot().await.map_err(stopped)?;
                     let done = status.until(|status| status.snapshot_index >= want || status.fatal.is_some());
                     if let Ok(done) = tokio::time::timeout(SNAPSHOT_AGAIN, done).await {
@@ -441,12 +444,12 @@ impl Consensus {
         })
     }
 
-    /// Stands for election now.
+    /// Starts an election now, without a pre-vote.
     pub(crate) async fn elect(&self) -> Result<(), ConsensusError> {
         self.raft.trigger().elect().await.map_err(stopped)
     }
 
-    /// Stops, flushes and closes; the folder can be opened again when this returns.
+    /// Stops the consensus, then flushes and closes the store. The folder can be opened again when this returns.
     ///
     /// # Errors
     /// [`ConsensusError`].
@@ -455,10 +458,11 @@ impl Consensus {
             self.closing.cancel();
             self.snapshots.close();
             self.raft.shutdown().await.map_err(stopped)?;
-            let thread = self.flusher.lock().expect("nothing panics while it holds the handle").take();
+            let thread = self.flusher.lock().expect("the flusher lock is not poisoned").take();
             let Some(thread) = thread else { return Ok(()) };
-            // The thread ends when openraft has let go of the log, and holds the last handle of the database. It is looked at, and not
-            // waited for on a thread of the runtime's: sled may hang for good on a disk that failed, and the process must end.
+            // The flusher holds the last handle to the database, and exits once openraft has dropped the log. Poll it
+            // instead of joining it on a runtime thread: sled may hang forever on a failed disk, and the process must
+            // still be able to exit.
             let ended = async {
                 while !thread.is_finished() {
                     tokio::time::sleep(CLOSE_LOOK).await;
@@ -470,7 +474,8 @@ impl Consensus {
     }
 }
 
-/// Does what may block; a panic there is damage that was not foreseen, and what is damaged is moved aside.
+/// Runs `job` on a blocking thread. A panic counts as corruption unless it names an IO error. A corrupt folder is
+/// quarantined.
 async fn blocking<T: Send + 'static>(
     dir: &Path,
     identity: &Identity,
@@ -489,7 +494,7 @@ fn unusable(dir: &Path, error: &impl std::fmt::Display) -> StoreError {
     }
 }
 
-/// What is damaged is moved aside, so that it is not rebuilt under the same id.
+/// Quarantines the folder if `error` reports corruption, so that the store is not rebuilt under the same node id.
 fn set_aside(dir: &Path, identity: &Identity, error: StoreError) -> StoreError {
     match error {
         StoreError::Damaged { reason, .. } => quarantine::move_aside(dir, identity, &reason),
@@ -497,6 +502,8 @@ fn set_aside(dir: &Path, identity: &Identity, error: StoreError) -> StoreError {
     }
 }
 
-/// For `openraft::testing::Suite`, which is told only of the crate's inside.
+/// Runs `openraft::testing::Suite`, which needs the crate's private types.
 #[cfg(test)]
 mod tests;
+
+//~ CLOSE_LIMIT>CLOSE_TIMEOUT CLOSE_LOOK>CLOSE_POLL_INTERVAL SNAPSHOT_AGAIN>SNAPSHOT_RETRY_INTERVAL Proposed>ProposalResult chosen>transfer_flag giving>outgoing_snapshot noticed>noticed_commit_index waits>disk_waits end>log_end vitals>critical_tasks witness>watermark fate>last_proposal is_it>predicate handing_on>transfer_task pulse>heartbeat_task stand>election_task set_aside>quarantine_if_damaged unusable>startup_error level_known>supported_level who>owner of>open_options

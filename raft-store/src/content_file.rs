@@ -1,7 +1,7 @@
-//! Where the content of sound files is kept while the node runs: checksummed blocks in one file of the data folder.
+//! Stores the content of audio files while the node runs, as checksummed blocks in one file of the data folder.
 //!
-//! The file is never synced. The snapshot and the log are the durable copies, and each start fills a new file from them. So a
-//! node that cannot read a block stops, and has its content back after the restart.
+//! The file is never synced. The snapshot and the log are the durable copies, and each start fills a new file from
+//! them. A node that cannot read a block therefore stops, and the restart restores the content.
 
 use std::{
     fmt,
@@ -23,25 +23,25 @@ use crate::{
     threads::{Mutex, MutexGuard},
 };
 
-/// What is read and checked at once: two seconds of sound at 128 kbit/s.
+/// The unit of reading and checksumming: two seconds of audio at 128 kbit/s.
 const BLOCK_BYTES: usize = 32 << 10;
-/// Smaller values stay in memory: they would take a page of the disk, and a read for each use.
+/// Smaller values stay in memory. On disk, each would take a whole page and cost a read per use.
 const CONTENT_BYTES_MIN: usize = 1 << 10;
 
-/// The file. Clones share it.
+/// Handle to the content file. Clones share the same file.
 #[derive(Clone)]
 pub(crate) struct ContentFile(Arc<Shared>);
 
 struct Shared {
     files: Arc<dyn Files>,
-    /// Created for the first content.
+    /// Created when the first value is stored.
     file: OnceLock<File>,
     slots: Mutex<Slots>,
-    /// The first read that failed.
+    /// The error of the first failed read.
     failure: OnceLock<String>,
 }
 
-/// The places for blocks in the file, by number.
+/// Tracks which block slots of the file are in use.
 #[derive(Default)]
 struct Slots {
     count: u64,
@@ -75,10 +75,10 @@ impl ContentFile {
     }
 
     fn slots(&self) -> MutexGuard<'_, Slots> {
-        self.0.slots.lock().expect("nothing panics while it holds the slots")
+        self.0.slots.lock().expect("the slot lock is not poisoned")
     }
 
-    /// Fails from the first failed read on. The state in memory is incomplete then, and the consensus must stop.
+    /// Returns an error once any read has failed. The state is then incomplete, and the consensus must stop.
     pub(crate) fn check(&self) -> io::Result<()> {
         self.0.failure.get().map_or(Ok(()), |reason| Err(io::Error::other(reason.clone())))
     }
@@ -89,7 +89,7 @@ impl ContentFile {
         let Some(file) = self.0.file.get().filter(|_| !released.is_empty()) else { return Ok(()) };
         let erase = |slot: &u64| {
             let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            // Not every file system has holes.
+            // Not every file system supports punching holes.
             rustix::fs::fallocate(file, hole, offset(*slot), BLOCK_BYTES as u64)
                 .or_else(|_| file.write_all_at(&[0; BLOCK_BYTES], offset(*slot)))
         };
@@ -98,7 +98,7 @@ impl ContentFile {
         erased
     }
 
-    /// `None` for storage that has no content file.
+    /// Writes a value to the file. Returns `None` if the storage does not provide a content file.
     fn write(&self, bytes: &[u8]) -> io::Result<Option<Content>> {
         let file = match self.0.file.get() {
             Some(file) => file,
@@ -107,7 +107,7 @@ impl ContentFile {
                 None => return Ok(None),
             },
         };
-        // The log does not survive a disk that fills up completely.
+        // Leave the reserve free, because the log does not survive a completely full disk.
         if disk_space::available_bytes(&rustix::fs::fstatvfs(file)?) < Options::SPACE_RESERVE_BYTES {
             return Err(io::ErrorKind::StorageFull.into());
         }
@@ -122,7 +122,8 @@ impl ContentFile {
 }
 
 impl Slots {
-    /// Never a released one: a short block would leave the rest of the old content in it.
+    /// Allocates a slot. Released slots are not reused until erased, because a short block would leave old content
+    /// behind.
     fn take(&mut self) -> u64 {
         self.free.pop().unwrap_or_else(|| {
             self.count += 1;

@@ -1,16 +1,17 @@
-//! What the consensus cannot do without: tasks and threads that must not end in silence.
+//! Detects the unexpected exit of a task or thread that the consensus depends on.
 //!
-//! A node whose consensus is gone in part looks like one: it leads, and carries nothing out. So each of these holds a
-//! [`CriticalTask`] for as long as it runs, and the consensus is over when one is dropped without a good-bye, as a panic does it.
+//! A node that has lost such a task can look healthy: it remains leader but applies nothing. Each of these tasks
+//! therefore holds a [`CriticalTask`] guard. If a guard is dropped without `finish`, for example by a panic, the
+//! consensus stops.
 
 use autoradio_watched::News;
 use tokio::sync::watch;
 
-/// Where it is told that one has ended. Clones are one.
+/// Records the first critical task that exited unexpectedly. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CriticalTasks(watch::Sender<Option<&'static str>>);
 
-/// Held by a task or thread that is needed.
+/// Guard that a critical task or thread holds while it runs.
 #[derive(Debug)]
 pub(crate) struct CriticalTask {
     what: &'static str,
@@ -19,33 +20,33 @@ pub(crate) struct CriticalTask {
 }
 
 impl CriticalTasks {
-    /// For who does this.
+    /// Creates a guard. `name` identifies the task in the error message.
     pub(crate) fn hold(&self, what: &'static str) -> CriticalTask {
         CriticalTask { what, vitals: self.clone(), may_end: false }
     }
 
-    /// Waits until one has ended that should not; which.
+    /// Waits until a task exits unexpectedly, and returns its name.
     pub(crate) async fn lost(&self) -> &'static str {
-        // This holds the sender: the channel is never closed.
+        // `self` holds the sender, so the channel cannot close.
         let lost = self.0.subscribe().until(Option::is_some).await;
         lost.ok().flatten().unwrap_or("nothing")
     }
 }
 
 impl CriticalTask {
-    /// Its end says nothing, since others' ends lead to it; a panic does.
+    /// Reports only a panic. For a task that exits normally when other tasks do.
     pub(crate) fn may_end(mut self) -> Self {
         self.may_end = true;
         self
     }
 
-    /// Runs a task that is needed until it ends as it should.
+    /// Runs `task` under this guard. Its completion counts as a normal exit.
     pub(crate) async fn around(self, task: impl Future<Output = ()>) {
         task.await;
         self.good_bye();
     }
 
-    /// It ends since nobody needs it any more.
+    /// Marks the task's exit as expected.
     pub(crate) fn good_bye(mut self) {
         self.may_end = true;
     }
@@ -54,7 +55,7 @@ impl CriticalTask {
 impl Drop for CriticalTask {
     fn drop(&mut self) {
         if !self.may_end || std::thread::panicking() {
-            // The first that ended may have taken others with it.
+            // Keep the first name, because later exits may only be consequences of the first.
             self.vitals.0.send_if_modified(|lost| lost.is_none() && lost.replace(self.what).is_none());
         }
     }
@@ -82,3 +83,5 @@ mod tests {
         assert_eq!(vitals.lost().await, "what panics");
     }
 }
+
+//~ hold>register what>name vitals>tasks vital>guard _vital>_guard lost#0>wait_for_failure around>run good_bye>finish a_panic_is_heard_of_and_a_good_bye_is_not>panic_is_reported_but_normal_exit_is_not

@@ -1,7 +1,7 @@
-//! The log's cells in sled, as far as they were carried there from the journal.
+//! The sled database that holds the log's cells after they have been checkpointed from the journal.
 //!
-//! sled's `flush()` ends in sync_file_range, which does not reach the disk: every flush is followed by an fdatasync
-//! on our own descriptor of sled's `db` file. What sled makes files of its own for is synced by us.
+//! sled's `flush()` only calls sync_file_range, which does not guarantee durability. Every flush is therefore followed
+//! by an fdatasync on our own descriptor of sled's `db` file. This module also syncs sled's blob files.
 
 use std::{
     fs::File,
@@ -20,19 +20,19 @@ use crate::{
     sled_folder::{Blobs, damaged, open_sled, remove_leftovers},
 };
 
-/// The format of the folder. 2 had checksums in its records, 3 has a journal beside the database, 4 has [`EntryFiles`].
+/// The folder's format version. Version 2 added record checksums, 3 the journal, and 4 [`EntryFiles`].
 pub(crate) const FORMAT: u8 = 4;
-/// A folder keeps this format until its first entry file is written, so that the release before can still open it.
+/// A folder keeps this format until its first entry file is written, so that the previous release can still open it.
 const FORMAT_WITHOUT_ENTRY_FILES: u8 = 3;
-/// Written once when the database is made: sled takes a database whose beginning is damaged for an empty one, and a
-/// node that forgot its vote could vote twice.
+/// Key of the format version, written when the database is created. sled opens a database with a corrupt beginning as
+/// an empty one. The missing key reveals that, which matters because a node that forgot its vote could vote twice.
 const MADE: &[u8] = b"made";
-/// The journal's id.
+/// Key of the journal's id.
 const JOURNAL: &[u8] = b"journal";
-/// The last frame of the journal that the database has.
+/// Key of the number of the last checkpointed journal frame.
 const CARRIED: &[u8] = b"carried";
 
-/// Log and marks as two trees of one sled. Clones are one.
+/// The log and its metadata (marks), as two trees of one sled database. Clones share the same database.
 #[derive(Clone)]
 pub(crate) struct Database {
     log: sled::Tree,
@@ -40,7 +40,7 @@ pub(crate) struct Database {
     entry_files: EntryFiles,
 }
 
-/// Makes durable what a [`Database`] has.
+/// Makes the writes to a [`Database`] durable.
 pub(crate) struct Sync {
     db: sled::Db,
     blobs: Blobs,
@@ -49,7 +49,7 @@ pub(crate) struct Sync {
 }
 
 impl Sync {
-    /// Everything written before is durable when this returns.
+    /// When this returns, all earlier writes are durable.
     pub(crate) fn run(&mut self) -> io::Result<()> {
         let before = self.blobs.names()?;
         self.db.flush().map_err(io::Error::other)?;
@@ -60,22 +60,22 @@ impl Sync {
 }
 
 impl Database {
-    /// Opens it in `dir`, and makes it only where `new` says that the node is being made. There is an empty journal beside one
-    /// that is new, or of an older format.
+    /// Opens the database in `dir`. It is created only if `new` is set, which means that the node itself is new. A new
+    /// or older-format database also gets an empty journal.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, Sync), StoreError> {
         let is_damaged = |reason: &str| StoreError::Damaged { dir: dir.to_owned(), reason: reason.into() };
         let fresh = !dir.join("db").exists();
         if fresh && !new {
-            return Err(is_damaged("its log is gone"));
+            return Err(is_damaged("the log database is missing"));
         }
         let io_error = |what: &str| {
             let what = format!("{what} {}", dir.display());
             move |source| StoreError::Io { what, source }
         };
-        remove_leftovers(dir).map_err(io_error("removing what sled left behind in"))?;
+        remove_leftovers(dir).map_err(io_error("removing sled's temporary files in"))?;
         let db = open_sled(dir)?;
         if fresh {
-            // sled never syncs these: without `conf` the database does not open after a power failure.
+            // sled never syncs these. Without `conf`, the database would not open after a power failure.
             File::open(dir.join("conf")).and_then(|f| f.sync_all()).map_err(io_error("syncing conf in"))?;
             files::sync_folder(dir).map_err(io_error("syncing"))?;
         }
@@ -89,10 +89,11 @@ impl Database {
             Some(&[found]) if found > FORMAT => {
                 return Err(StoreError::Newer { dir: dir.to_owned(), found, known: FORMAT });
             }
-            None if !fresh => return Err(is_damaged("its beginning cannot be read")),
-            // Before anything is written in this format; an older program must not pass over a journal.
+            None if !fresh => return Err(is_damaged("the start of the log database is unreadable")),
+            // Record the format before the journal is used, so that an older release cannot open the folder and ignore
+            // the journal.
             _ => {
-                Journal::make(dir).map_err(io_error("making the journal in"))?;
+                Journal::make(dir).map_err(io_error("creating the journal in"))?;
                 let id = RandomState::new().hash_one(std::process::id());
                 let mut marks = sled::Batch::default();
                 marks.insert(MADE, &[FORMAT_WITHOUT_ENTRY_FILES]);
@@ -113,17 +114,17 @@ impl Database {
 
     fn number(&self, name: &[u8]) -> io::Result<Option<u64>> {
         let Some(found) = self.marks.get(name)? else { return Ok(None) };
-        let invalid = || io::Error::new(io::ErrorKind::InvalidData, "a number of the journal's is damaged");
+        let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the journal's metadata is corrupt");
         Ok(Some(u64::from_be_bytes(*found.first_chunk().ok_or_else(invalid)?)))
     }
 
-    /// The journal's id, and the last frame of it that is here.
+    /// Returns the journal's id and the number of the last checkpointed frame.
     pub(crate) fn journal(&self) -> io::Result<(u64, u64)> {
-        let lost = || io::Error::new(io::ErrorKind::InvalidData, "the journal's id is gone");
+        let lost = || io::Error::new(io::ErrorKind::InvalidData, "the journal's id is missing");
         Ok((self.number(JOURNAL)?.ok_or_else(lost)?, self.number(CARRIED)?.unwrap_or(0)))
     }
 
-    /// Notes that everything up to this frame of the journal is here.
+    /// Records that the database contains all journal frames up to `upto`.
     pub(crate) fn set_carried(&self, upto: u64) -> io::Result<()> {
         self.marks.insert(CARRIED, &upto.to_be_bytes())?;
         Ok(())
@@ -152,14 +153,15 @@ impl Database {
         self.entry_files.write(key, value)
     }
 
-    /// Shows the cells from `start` on, those from `end` on left out.
+    /// Visits the cells with keys in `start..end`.
     pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
         if start >= end {
             return Ok(());
         }
         for found in self.tree(tree).range(start..end) {
             let (key, value) = found?;
-            // The release before carries such a cell from the journal into sled with its value.
+            // The previous release checkpoints such a cell into sled with its value, so a non-empty value is used as it
+            // is.
             let next = if value.is_empty() && has_entry_file(tree, &key) {
                 let Some(value) = self.read_entry_file(&key)? else { continue };
                 visit(&key, &value)?
@@ -173,7 +175,7 @@ impl Database {
         Ok(())
     }
 
-    /// The keys that [`Database::scan`] shows. Reads no entry file.
+    /// Visits the same keys as [`Database::scan`], without reading any entry file.
     pub(crate) fn scan_keys(
         &self,
         tree: Tree,
@@ -187,7 +189,7 @@ impl Database {
         Ok(())
     }
 
-    /// The last key of which `stands` is true.
+    /// The greatest key for which `is_live` returns true.
     pub(crate) fn last_key(&self, tree: Tree, stands: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
         for found in self.tree(tree).iter().keys().rev() {
             let key = found?;
@@ -198,8 +200,8 @@ impl Database {
         Ok(None)
     }
 
-    /// Changes cells, all of them or none. sled overwrites nothing that they replace before all are written, and frees none of its memory
-    /// either: they should be few.
+    /// Writes cells atomically. Keep batches small: sled holds on to the old cells' disk space and memory until the
+    /// whole batch is written.
     pub(crate) fn write(&self, tree: Tree, cells: &[Carried]) -> io::Result<()> {
         let mut batch = sled::Batch::default();
         for (key, value) in cells {
@@ -224,3 +226,5 @@ impl Database {
 fn has_entry_file(tree: Tree, key: &[u8]) -> bool {
     tree == Tree::Log && key.len() == CONTENT_KEY_BYTES
 }
+
+//~ Sync>DatabaseSyncer set_carried>set_checkpoint stands>is_live MADE>FORMAT_KEY JOURNAL>JOURNAL_ID_KEY CARRIED>CHECKPOINT_KEY

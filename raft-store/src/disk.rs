@@ -1,51 +1,51 @@
-//! What lies below log and snapshots: the seam at which a disk that loses things is put in for the real one.
+//! The storage traits beneath the log and the snapshots. Tests and the simulation implement them to inject faults.
 
 use std::{fs::File, io, ops::ControlFlow, path::PathBuf, sync::Arc};
 
-/// A collection of cells in a [`Disk`].
+/// A key space of a [`Disk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Tree {
-    /// The log's entries, in pieces.
+    /// The log entries, split into chunks.
     Log,
-    /// Vote, committed and purged.
+    /// Log metadata, called marks: the vote, the last committed entry and the last purged entry.
     Marks,
 }
 
-/// One change of one cell: its key, and its value, or `None` to remove it.
+/// A write to one cell (key-value pair): the key, and the new value or `None` to remove the cell.
 pub type Cell = (Vec<u8>, Option<Vec<u8>>);
 
-/// The length of the keys of log entries that carry file content. A disk keeps those cells where it can erase them. Other keys of
-/// the log have 10 bytes.
+/// The key length of log entries that carry file content. A disk stores these cells where it can erase them. All other
+/// log keys have 10 bytes.
 pub(crate) const CONTENT_KEY_BYTES: usize = 12;
 
-/// Is told when what was written before is durable, or why it is not.
+/// Called with the result of a sync.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Is told whenever a disk has got something done.
+/// Called whenever a disk makes progress on background work.
 pub type Moved = Arc<dyn Fn() + Send + Sync>;
 
-/// Is shown cells in order of their keys, until it breaks or fails.
+/// Called for each cell in key order, until it returns `Break` or an error.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<ControlFlow<()>> + 'a;
 
-/// Where the log keeps its cells. What was written is seen at once, and durable when a later [`Disk::sync`] is done.
-/// Writes become durable in their order; each of them whole or not at all.
+/// The ordered key-value store that holds the log. A write is visible at once, and is durable when a later
+/// [`Disk::sync`] completes. Each write is atomic, and writes become durable in order.
 pub trait Disk: Send + Sync + 'static {
-    /// A cell's value.
+    /// Reads the value of a cell.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
 
-    /// Shows the cells from `start` on, those from `end` on left out.
+    /// Visits the cells with keys in `start..end`, in key order.
     ///
     /// # Errors
-    /// The system's, and the visitor's.
+    /// Any IO error, or the visitor's error.
     fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()>;
 
-    /// Shows the keys of the cells that [`Disk::scan`] shows, in any order, without reading values.
+    /// Visits the same keys as [`Disk::scan`], in any order, without reading the values.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
         self.scan(tree, start, end, &mut |key, _| {
             visit(key);
@@ -53,28 +53,28 @@ pub trait Disk: Send + Sync + 'static {
         })
     }
 
-    /// The last cell's key.
+    /// The greatest key in the tree.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn last_key(&self, tree: Tree) -> io::Result<Option<Vec<u8>>>;
 
-    /// Changes cells.
+    /// Writes or removes cells atomically.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn write(&self, tree: Tree, cells: Vec<Cell>) -> io::Result<()>;
 
-    /// Whether reading the log from `start` on, or the marks, may wait for a disk, and belongs on a thread that may be
-    /// blocked.
+    /// Whether reading the marks, or the log from `start` on, may block on IO and so needs a blocking thread.
     fn blocks(&self, _start: &[u8]) -> bool {
         false
     }
 
-    /// Tells `done` when everything that was written before is durable. Does not block.
+    /// Calls `done` when all earlier writes are durable. Does not block.
     fn sync(&self, done: Done);
 
-    /// Tells `moved`, from now on, of what the disk does besides what is waited for: a sync may have to wait for that.
+    /// Registers a callback for progress on background work. A sync may have to wait for that work, so progress shows
+    /// that the disk is not stalled.
     fn watch(&self, _moved: Moved) {}
 
     /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such syncs to erase
@@ -82,81 +82,83 @@ pub trait Disk: Send + Sync + 'static {
     fn erase_with_next_sync(&self) {}
 }
 
-/// Writes the bytes of a new file.
+/// Writes the contents of a new file.
 pub type Fill<'a> = dyn FnMut(&mut dyn io::Write) -> io::Result<()> + 'a;
 
 /// An open file of [`Files`].
 #[derive(Debug)]
 pub enum Medium {
-    /// Its bytes.
+    /// The contents of an in-memory file.
     Memory(Vec<u8>),
-    /// A file of the system.
+    /// A file in the file system.
     Disk(File),
 }
 
-/// Where snapshots are kept, as files of one folder. The provided methods suit storage in memory.
+/// A flat directory of snapshot files. The default methods suit in-memory storage.
 pub trait Files: Send + Sync + 'static {
-    /// The folder, to be named in messages.
+    /// The directory's path, for messages.
     fn folder(&self) -> PathBuf;
 
-    /// Whether a call may wait for a disk, and belongs on a thread that may be blocked.
+    /// Whether calls may block on IO and so need a blocking thread.
     fn blocks(&self) -> bool;
 
-    /// The files' names.
+    /// Lists the file names.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn list(&self) -> io::Result<Vec<String>>;
 
-    /// A file's bytes.
+    /// Reads a whole file.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
-    /// Writes a file: whatever happens, the old one or the new one is there, and the new one when this returns.
+    /// Replaces a file atomically. The new file is durable when this returns.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Opens a file for reading. It stays readable after it was replaced or removed.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn open(&self, name: &str) -> io::Result<Medium> {
         self.read(name).map(Medium::Memory)
     }
 
-    /// [`Files::replace`] for bytes that are produced bit by bit.
+    /// Like [`Files::replace`], but `fill` streams the contents.
     ///
     /// # Errors
-    /// The system's, and those of `fill`.
+    /// Any IO error, or the error of `fill`.
     fn replace_with(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
         let mut bytes = Vec::new();
         fill(&mut bytes)?;
         self.replace(name, &bytes)
     }
 
-    /// Creates an empty file without a name.
+    /// Creates an empty anonymous file.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn create_temporary(&self) -> io::Result<Medium> {
         Ok(Medium::Memory(Vec::new()))
     }
 
-    /// Creates an empty file for the content of sound files; `None` keeps that content in memory.
+    /// Creates an empty file for the content of audio files. Returning `None` keeps that content in memory.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     fn create_content_file(&self) -> io::Result<Option<File>> {
         Ok(None)
     }
 }
+
+//~ Done>SyncCallback Moved>ProgressCallback Visit>Visitor Fill>ContentWriter Medium>OpenFile watch>on_progress _moved>_callback blocks>may_block

@@ -1,8 +1,10 @@
-//! What a full disk changes: proposals are refused, and a full follower gets heartbeats only.
+//! Handles full disks: proposals are refused, and a full follower accepts only heartbeats.
 //!
-//! openraft takes a write that fails for the end. So a follower that has no room takes nothing but the heartbeat out of an
-//! append, and says that it has what came before; the leader notes it, and asks again with one entry at a time until that
-//! is taken. A leader without room hands on to a voter that has some, if a majority has, and refuses changes meanwhile.
+//! openraft treats a failed write as fatal. A full follower therefore drops the entries of an append and acknowledges
+//! only `prev_log_id`. The leader marks that follower as full, and probes it with one entry at a time until it accepts
+//! one.
+//!
+//! A full leader refuses changes. If a majority of the voters has space, it transfers leadership to one of them.
 
 use std::{
     collections::BTreeSet,
@@ -23,21 +25,21 @@ use crate::{
     votes::ballot,
 };
 
-/// How long the refusal of a snapshot's piece is held back.
+/// How long a full node waits before it rejects a snapshot chunk.
 const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
-/// How often a leader looks whether it has room.
+/// How often a leader checks its disk space.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// How often a leader without room tries to hand on, and how long it waits for it.
+/// How often a full leader tries to transfer leadership. The next constant limits each attempt.
 const HAND_ON_EVERY: Duration = Duration::from_secs(3);
 const HAND_ON_LIMIT: Duration = Duration::from_secs(2);
 
-/// The nodes that said that they have no room, as far as this leader knows. Clones are one.
+/// The nodes that have reported a full disk to this leader. Clones share the same set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FullPeers(Arc<Mutex<BTreeSet<NodeId>>>);
 
 impl FullPeers {
     pub(crate) fn set(&self, node: NodeId, full: bool) {
-        let mut peers = self.0.lock().expect("nothing panics while it holds the set");
+        let mut peers = self.0.lock().expect("the peer set lock is not poisoned");
         if full {
             peers.insert(node)
         } else {
@@ -46,29 +48,31 @@ impl FullPeers {
     }
 
     fn now(&self) -> BTreeSet<NodeId> {
-        self.0.lock().expect("nothing panics while it holds the set").clone()
+        self.0.lock().expect("the peer set lock is not poisoned").clone()
     }
 }
 
-/// Why a leader takes no changes for want of room; `None` where it takes them.
+/// The error for a leader that must refuse changes because of a full disk, or `None` if it can accept them.
 fn refusal(status: &RaftStatus, own: Space, full: &BTreeSet<NodeId>) -> Option<ConsensusError> {
     if status.role != Role::Leader {
         return None;
     }
     if own.full {
         let (left, needed) = (own.available_bytes >> 20, own.needed_bytes >> 20);
-        return Some(ConsensusError::NoSpace(format!("the leader has {left} MiB left and needs {needed}")));
+        return Some(ConsensusError::NoSpace(format!("the leader has {left} MiB free and needs {needed} MiB")));
     }
     let with_room = status.voters.iter().filter(|id| !full.contains(id)).count();
     let majority = status.voters.len() / 2 + 1;
     (with_room < majority && !status.voters.is_empty()).then(|| {
         let voters = status.voters.len();
-        ConsensusError::NoSpace(format!("only {with_room} of {voters} voters have room, and {majority} must have"))
+        ConsensusError::NoSpace(format!(
+            "only {with_room} of {voters} voters have free space, and {majority} are needed"
+        ))
     })
 }
 
-/// Whom a leader without room hands on to. Nobody, where a majority would have none all the same: a new leader serves reads
-/// only after an entry of its own is committed, which could not be; the old one goes on serving them.
+/// Picks the successor of a full leader. Returns `None` unless a majority of the voters has space. A new leader serves
+/// reads only after it commits an entry, which would be impossible, whereas the current leader can keep serving them.
 fn successor(status: &RaftStatus, full: &BTreeSet<NodeId>) -> Option<NodeId> {
     let with_room = status.voters.iter().copied().filter(|id| *id != status.node_id && !full.contains(id));
     let majority = status.voters.len() / 2 + 1;
@@ -79,19 +83,19 @@ fn successor(status: &RaftStatus, full: &BTreeSet<NodeId>) -> Option<NodeId> {
 }
 
 impl Consensus {
-    /// The room on this node's disk.
+    /// The free space on this node's disk.
     #[must_use]
     pub fn space(&self) -> Space {
         self.space.now()
     }
 
-    /// Refuses a change where there is no room for it.
+    /// Fails with `NoSpace` if this node is the leader and its own disk or too many voters' disks are full.
     pub(crate) fn check_space(&self) -> Result<(), ConsensusError> {
         let (own, full) = (self.space(), self.full_peers.now());
         self.with_status(|status| refusal(status, own, &full)).map_or(Ok(()), Err)
     }
 
-    /// Answers an append.
+    /// Handles an `AppendEntries` RPC.
     pub(crate) async fn append(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let mut request: AppendEntriesRequest<TypeConfig> = read(payload)?;
         let refused = self.space().full && !request.entries.is_empty();
@@ -101,13 +105,15 @@ impl Consensus {
         }
         let leader = ballot(&request.vote);
         if self.quorum.has_let_go(leader) {
-            // With its entries this node could not vote any more for who is to replace it.
+            // Accepting the entries would make this log longer than the candidate's, so this node could no longer vote
+            // for it.
             return Err(ConsensusError::NotLeader { leader: None });
         }
         let promises = self.quorum.hear(leader);
         let mut answer = self.raft.append_entries(request).await;
         if !promises && !matches!(answer, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
-            // Its vote for a later leader is on its way: this one must not count on it.
+            // This node is about to vote for a newer leader, so the sender must not count the response towards its
+            // lease.
             return Err(ConsensusError::NotLeader { leader: None });
         }
         if refused && matches!(answer, Ok(AppendEntriesResponse::Success)) {
@@ -116,13 +122,15 @@ impl Consensus {
         network::encode(&answer).map_err(stopped)
     }
 
-    /// Answers a piece of a snapshot. It is written when its last piece has come. The leader's pulses come beside them.
+    /// Handles one chunk of an `InstallSnapshot` RPC. The last chunk triggers the installation. Heartbeats are sent
+    /// separately.
     pub(crate) async fn install(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let request: InstallSnapshotRequest<TypeConfig> = read(payload)?;
-        // Not only the last piece, so that not all of it is sent for nothing; and not at once, since it is sent again then.
+        // Reject early so that the leader does not send the whole snapshot in vain. Pause first, because it retries at
+        // once.
         if self.space().is_full_without(self.received_bytes.load(Ordering::Relaxed)) {
             tokio::time::sleep(NO_ROOM_PAUSE).await;
-            return Err(ConsensusError::NoSpace("there is no room for a snapshot".into()));
+            return Err(ConsensusError::NoSpace("not enough space to receive a snapshot".into()));
         }
         let (received_bytes, is_last) = (request.offset.saturating_add(request.data.len() as u64), request.done);
         self.received_bytes.fetch_max(received_bytes, Ordering::Relaxed);
@@ -133,7 +141,7 @@ impl Consensus {
         network::encode(&response).map_err(stopped)
     }
 
-    /// Hands leadership on while this node leads and has no room, until the consensus stops.
+    /// Transfers leadership whenever this node is the leader and its disk is full. Runs until the consensus stops.
     pub(crate) async fn hand_on_when_full(self) {
         let mut tick = tokio::time::interval(LOOK_EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -147,8 +155,8 @@ impl Consensus {
             let Some(target) = successor(&now, &self.full_peers.now()) else { continue };
             tried = Some(Instant::now());
             match self.hand_over(Some(target), HAND_ON_LIMIT).await {
-                Ok(leader) => tracing::info!("the disk is full; {leader:x} leads now"),
-                Err(error) => tracing::warn!(%error, "the disk is full, and leadership could not be handed on"),
+                Ok(leader) => tracing::info!("the disk is full; transferred leadership to node {leader:x}"),
+                Err(error) => tracing::warn!(%error, "the disk is full and the leadership transfer failed"),
             }
         }
     }
@@ -175,10 +183,12 @@ mod tests {
         let matched = [(2, 7), (3, 9), (4, 8)].into();
         let status = |voters: Vec<NodeId>| RaftStatus { node_id: 1, voters, matched, ..RaftStatus::default() };
         let three = status(vec![1, 2, 3]);
-        assert_eq!(successor(&three, &BTreeSet::new()), Some(3), "who has most");
-        assert_eq!(successor(&three, &[2].into()), None, "reads would stop, and no change would be taken");
+        assert_eq!(successor(&three, &BTreeSet::new()), Some(3), "node 3 has the longest log");
+        assert_eq!(successor(&three, &[2].into()), None, "a new leader could serve neither reads nor writes");
         let five = RaftStatus { voters: vec![1, 2, 3, 4, 5], ..three };
         assert_eq!(successor(&five, &[3].into()), Some(4));
         assert_eq!(successor(&RaftStatus { voters: vec![1], ..five }, &BTreeSet::new()), None);
     }
 }
+
+//~ NO_ROOM_PAUSE>DISK_FULL_PAUSE LOOK_EVERY>POLL_INTERVAL HAND_ON_EVERY>TRANSFER_INTERVAL HAND_ON_LIMIT>TRANSFER_TIMEOUT hand_on_when_full>transfer_leadership_when_full append>handle_append install>handle_snapshot_chunk with_room>with_space promises>grants_lease answer>reply a_leader_refuses_where_it_or_a_majority_has_no_room>leader_refuses_changes_if_it_or_a_majority_is_full a_full_leader_hands_on_only_where_changes_can_be_taken_then>full_leader_transfers_only_if_a_majority_has_space

@@ -1,4 +1,4 @@
-//! Whether there is room on the disk: looked at before it runs out, since sled does not survive it when it does.
+//! Monitors free disk space. Writes must stop before the disk is completely full, because sled does not survive that.
 
 use std::{
     io,
@@ -12,24 +12,25 @@ use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};
 
-/// How often it is looked at. A disk that others fill with 300 MB a second loses less than the reserve between two looks.
+/// The polling interval. If other programs write 300 MB/s, they use less than the reserve between two polls.
 const TICK: Duration = Duration::from_millis(200);
-/// Snapshots that must find room besides: one that is being written, and one to come.
+/// Snapshots that must fit in addition to the reserve: the one being written and the next one.
 const SNAPSHOTS: u64 = 2;
 
-/// The room on the disk below a node's folder.
+/// The free space on the disk that holds a node's folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Space {
-    /// What is left to this process.
+    /// The space that is available to this process.
     pub available_bytes: u64,
-    /// What must be left for changes to be taken.
+    /// The space that must be available for the node to accept changes.
     pub needed_bytes: u64,
-    /// Whether changes are refused for want of room.
+    /// Whether the node refuses changes for lack of space.
     pub full: bool,
 }
 
 impl Space {
-    /// The next picture: full below what is needed, and until a quarter more is left, so that it does not come and go.
+    /// The state after a new measurement. To avoid flapping, a full disk stays full until it has 25% more than the
+    /// needed space.
     fn next(self, available_bytes: u64, needed_bytes: u64) -> Self {
         let until = if self.full { needed_bytes.saturating_add(needed_bytes / 4) } else { needed_bytes };
         Self { available_bytes, needed_bytes, full: available_bytes < until }
@@ -45,7 +46,7 @@ impl Space {
     }
 }
 
-/// Looks at the disk for as long as one of its clones lives.
+/// Handle to the thread that polls the free space. The thread exits when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct SpaceWatch {
     now: watch::Receiver<Space>,
@@ -53,14 +54,14 @@ pub(crate) struct SpaceWatch {
 }
 
 impl SpaceWatch {
-    /// Watches the disk below `dir`, of which `reserve_bytes` are to stay free.
+    /// Starts monitoring the disk that holds `dir`, on which `reserve_bytes` must stay free.
     pub(crate) fn start(dir: PathBuf, reserve_bytes: u64, vital: CriticalTask) -> io::Result<Self> {
         let first = look(&dir, reserve_bytes).map(|(available, needed)| Space::default().next(available, needed))?;
         let (sender, now) = watch::channel(first);
         let (end, ended) = sync_channel(0);
         let run = move || {
             while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                // Of a disk that cannot be looked at nothing new is known; it fails elsewhere.
+                // Keep the last measurement. If the disk has failed, the log will report that.
                 let Ok((available, needed)) = look(&dir, reserve_bytes) else { continue };
                 let before = sender.value();
                 let next = before.next(available, needed);
@@ -75,7 +76,7 @@ impl SpaceWatch {
         Ok(Self { now, _end: Some(end) })
     }
 
-    /// For storage that is no folder: there is always room.
+    /// A monitor that never reports a full disk, for in-memory storage.
     pub(crate) fn none() -> Self {
         Self { now: watch::channel(Space::default()).1, _end: None }
     }
@@ -88,18 +89,18 @@ impl SpaceWatch {
 fn tell(dir: &Path, space: Space) {
     let (left_mib, needed_mib, dir) = (space.available_bytes >> 20, space.needed_bytes >> 20, dir.display());
     if space.full {
-        tracing::error!(%dir, left_mib, needed_mib, "the disk is full: changes are refused until there is room");
+        tracing::error!(%dir, left_mib, needed_mib, "the disk is full; changes are refused until space is freed");
     } else {
-        tracing::info!(%dir, left_mib, "there is room on the disk again");
+        tracing::info!(%dir, left_mib, "the disk has enough free space again");
     }
 }
 
-/// What a file system has left for this process.
+/// The bytes of a file system that are available to this process.
 pub(crate) fn available_bytes(space: &rustix::fs::StatVfs) -> u64 {
     space.f_bavail.saturating_mul(space.f_frsize)
 }
 
-/// What is available, and what is needed.
+/// Returns the available and the needed bytes.
 fn look(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
     let space = rustix::fs::statvfs(dir)?;
     let largest = match std::fs::read_dir(dir.join("snapshots")) {
@@ -140,8 +141,10 @@ mod tests {
         let (available, needed) = look(dir.path(), 50).unwrap();
         assert!(available > 0);
         assert_eq!(needed, 2050);
-        let vital = crate::critical_tasks::CriticalTasks::default().hold("the disk's room");
+        let vital = crate::critical_tasks::CriticalTasks::default().hold("disk space");
         assert!(SpaceWatch::start(dir.path().to_owned(), u64::MAX, vital).unwrap().now().full);
         assert!(!SpaceWatch::none().now().full);
     }
 }
+
+//~ Space>DiskSpace SpaceWatch>SpaceMonitor TICK>POLL_INTERVAL look>measure tell>log_transition vital>critical_task is_own_doing>is_caused_by_transfer it_is_full_below_what_is_needed_and_well_again_a_quarter_above>full_state_has_hysteresis a_folder_is_looked_at_with_its_snapshots>needed_space_includes_snapshots

@@ -1,7 +1,8 @@
-//! Who waits for the log's disk, and whether it still does anything.
+//! Tracks pending operations on the log's disk, to detect a stalled disk.
 //!
-//! A slow disk takes a second and a half for a sync, and its node can lead; one that hangs takes nothing, and must be replaced.
-//! What tells the two apart is not how long somebody waits, since he may have others before him, but how long nothing got done.
+//! A node whose disk takes 1.5 s per sync can still lead, but a leader whose disk has stalled must be replaced. The
+//! wait time of one operation cannot distinguish the two, because it may be queued behind others. The time since the
+//! disk last made progress can.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -9,43 +10,44 @@ use tokio::time::Instant;
 
 use crate::threads::{Mutex, MutexGuard};
 
-/// A disk that does nothing for so long while somebody waits for it hangs: no slow one does, and its node cannot lead.
+/// A disk counts as stalled if an operation is pending and nothing has progressed for this long. A merely slow disk
+/// stays below it.
 const HANGS_AFTER: Duration = Duration::from_millis(1_600);
 
-/// All who wait. Clones are one.
+/// The pending disk operations. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskWaits(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
     next: u64,
-    /// Since when each waits, or when the disk last did something for him alone.
+    /// For each operation, when it started or last made progress.
     since: BTreeMap<u64, Instant>,
-    /// When it last got something done for anybody.
+    /// When the disk last completed a write.
     moved: Option<Instant>,
 }
 
-/// Somebody who waits, until this is dropped.
+/// Guard for one pending operation. Dropping it ends the operation.
 #[derive(Debug)]
 pub(crate) struct Wait {
     waits: DiskWaits,
     number: u64,
-    /// Whether its end says that the disk can be written.
+    /// Whether the end of this operation proves that the disk is writable.
     is_written: bool,
 }
 
 impl DiskWaits {
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().expect("nothing panics while it holds who waits")
+        self.0.lock().expect("the disk wait lock is not poisoned")
     }
 
-    /// Somebody begins to wait until something is written.
+    /// Registers a pending write.
     pub(crate) fn begin(&self) -> Wait {
         self.wait(true)
     }
 
-    /// Somebody begins to wait for what he reads. That he has it says nothing of who writes: it may have been in memory, and a file
-    /// system that is frozen is read as ever.
+    /// Registers a pending read. Its completion does not count as progress for writes: the data may have been cached,
+    /// and a frozen file system still serves reads.
     pub(crate) fn begin_reading(&self) -> Wait {
         self.wait(false)
     }
@@ -58,17 +60,17 @@ impl DiskWaits {
         Wait { waits: self.clone(), number, is_written }
     }
 
-    /// Something has got to the disk.
+    /// Records that the disk completed a background write.
     pub(crate) fn moved(&self) {
         self.inner().moved = Some(Instant::now());
     }
 
-    /// Whether somebody waits.
+    /// Whether any operation is pending.
     pub(crate) fn any(&self) -> bool {
         !self.inner().since.is_empty()
     }
 
-    /// Whether the disk has done nothing for so long that another node should lead.
+    /// Whether the disk has been stalled for so long that another node should lead.
     pub(crate) fn hangs(&self) -> bool {
         let inner = self.inner();
         let oldest = inner.since.values().min().copied();
@@ -77,7 +79,7 @@ impl DiskWaits {
 }
 
 impl Wait {
-    /// The disk has done a part of what is waited for.
+    /// Records that this operation has made progress.
     pub(crate) fn stirs(&self) {
         self.waits.inner().since.insert(self.number, Instant::now());
     }
@@ -105,17 +107,17 @@ mod tests {
     async fn a_disk_hangs_that_does_nothing_and_not_one_that_is_slow() {
         let waits = DiskWaits::default();
         advance(HANGS_AFTER * 2).await;
-        assert!(!waits.hangs() && !waits.any(), "nobody waits");
+        assert!(!waits.hangs() && !waits.any(), "no operation is pending");
         let (first, second) = (waits.begin(), waits.begin());
         advance(HANGS_AFTER).await;
         assert!(!waits.hangs());
         drop(first);
         advance(HANGS_AFTER).await;
-        assert!(!waits.hangs(), "the second had the first before it");
+        assert!(!waits.hangs(), "the second write was queued behind the first");
         advance(MOMENT).await;
         assert!(waits.hangs());
         waits.moved();
-        assert!(!waits.hangs(), "what nobody is told of counts as well");
+        assert!(!waits.hangs(), "background writes count as progress");
         advance(HANGS_AFTER + MOMENT).await;
         second.stirs();
         assert!(!waits.hangs());
@@ -124,7 +126,7 @@ mod tests {
         assert!(!waits.hangs());
     }
 
-    /// A leader whose disk had frozen was taken for well for as long as a follower that had been away read up what it missed.
+    /// A leader with a frozen disk must not look healthy just because a lagging follower keeps reading its log.
     #[tokio::test(start_paused = true)]
     async fn who_reads_does_not_speak_for_who_writes() {
         let waits = DiskWaits::default();
@@ -137,6 +139,8 @@ mod tests {
         let waits = DiskWaits::default();
         let _reads = waits.begin_reading();
         advance(HANGS_AFTER + MOMENT).await;
-        assert!(waits.hangs(), "nor can it be read");
+        assert!(waits.hangs(), "a blocked read is a stall too");
     }
 }
+
+//~ HANGS_AFTER>STALL_TIMEOUT Wait>WaitGuard hangs>is_stalled stirs>report_progress moved#0>last_progress moved#1>record_progress is_written>is_write a_disk_hangs_that_does_nothing_and_not_one_that_is_slow>slow_disk_is_not_stalled_but_stuck_disk_is who_reads_does_not_speak_for_who_writes>completed_reads_do_not_hide_a_stalled_write

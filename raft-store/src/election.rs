@@ -1,9 +1,11 @@
-//! Who stands for election, when, and who is voted for.
+//! Decides when this node starts an election and which candidates it votes for.
 //!
-//! openraft 0.9 stands by itself when it misses a leader, with a higher term that ends any other leadership, and its leader
-//! votes for whoever asks: a node that could call the others, and not be called, was elected again and again. So openraft's
-//! timer is off. Who misses the leader asks the others first whether they do (pre-vote: Ongaro's dissertation, §9.6), and
-//! stands only where a majority would vote for it. Nobody votes while a leader is heard, or while it leads.
+//! openraft 0.9 starts an election with a higher term whenever it misses the leader, and its leader votes for any
+//! candidate. A node that can send but not receive requests would therefore depose the leader again and again. So
+//! openraft's election timer is disabled.
+//!
+//! Instead, a node that misses the leader runs a pre-vote (Ongaro's dissertation, §9.6), and starts an election only if
+//! a majority would vote for it. A node grants no vote while it is the leader or receives heartbeats from one.
 
 use std::{
     collections::BTreeSet,
@@ -35,84 +37,87 @@ use crate::{
     votes::ballot,
 };
 
-// The first four are for a LAN; each grows by `STEP_ROUND_TRIPS`.
+// The first four timeouts are for a LAN. Each is extended by `STEP_ROUND_TRIPS` round trips.
 
-/// How long the others may take to say whether they would vote. It is asked again soon.
+/// Timeout of a pre-vote request. It can be short, because a failed pre-vote is soon retried.
 const POLL_LIMIT: Duration = Duration::from_millis(250);
-/// How long somebody who was told that he would be voted for has to ask for the vote.
+/// After granting a pre-vote, a node waits this long for the vote request before it may campaign itself.
 const ASKED_LIMIT: Duration = Duration::from_millis(100);
-/// How long a leader that was missed is not heard by who said that he would vote for another: so long that candidate may take to
-/// write down his own vote.
+/// After granting a pre-vote, a node ignores the old leader for this long. This gives the candidate time to persist its
+/// own vote.
 const LET_GO_LIMIT: Duration = Duration::from_millis(500);
-/// How long an election may take by itself. It goes on for as long as somebody writes his vote down.
+/// Base timeout of an election. The election is extended for as long as a node is still persisting its vote.
 const ELECTION_LIMIT: Duration = Duration::from_millis(500);
-/// How long it may take in all, on disks that are as slow as they may be: two syncs each for the candidate's vote, the others',
-/// and the word that it leads.
+/// The longest that an election may take on the slowest supported disks. It allows two syncs each for the candidate's
+/// vote, the other nodes' votes, and the record that the candidate has won.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_secs(10);
-/// How soon it is looked again whether this node has written its vote down.
+/// How often to check whether this node has finished persisting a vote.
 const WRITING_LOOK: Duration = Duration::from_millis(50);
 
-/// What somebody who misses the leader brings. Who has more of the log stands; of equals that do so at once, the one with the
-/// higher id.
+/// A pre-vote request. The node with the more up-to-date log takes priority. If two with equal logs campaign at once,
+/// the higher node id does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Claim {
     last: Option<LogId>,
     node: NodeId,
 }
 
-/// What is said to it.
+/// The response to a pre-vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Opinion {
-    /// This node would vote for it.
+    /// This node would vote for the candidate.
     For,
-    /// It hears a leader, or has the better claim.
+    /// This node has a live leader, or is the better candidate.
     Against,
 }
 
-/// This node's own candidacy. Clones are one.
+/// This node's campaign state. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Candidacy(Arc<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// Somebody with a worse claim wants to stand: this node has to, at once.
+    /// Notified when a node with a shorter log requests a pre-vote. This node should then campaign at once.
     wanted: Notify,
     turn: Mutex<Turn>,
-    /// Whether it had better not lead.
+    /// Whether this node should let other nodes campaign first.
     reluctant: AtomicBool,
 }
 
-/// Whose turn it is to stand.
+/// Decides whether this node may campaign now.
 #[derive(Debug, Default)]
 struct Turn {
-    /// Another is being elected: until then this node waits.
+    /// This node does not campaign before this time, because another node is being elected.
     after: Moment,
-    /// Votes that this node is writing down: it waits for what comes of them.
+    /// The number of votes that this node is persisting. It does not campaign meanwhile.
     voting: usize,
-    /// Whether this node is asking the others, or being elected.
+    /// Whether this node is running a pre-vote or an election.
     asks: bool,
-    /// Whether it gave way meanwhile to one with a better claim that asks too: only one of both may have a majority.
+    /// Whether this node granted a pre-vote to a better candidate during its own pre-vote. Only one of the two may
+    /// proceed.
     gave_way: bool,
 }
 
 impl Candidacy {
     fn turn(&self) -> MutexGuard<'_, Turn> {
-        self.0.turn.lock().expect("nothing panics while it holds the turn")
+        self.0.turn.lock().expect("the campaign lock is not poisoned")
     }
 
-    /// From when on this node may stand.
+    /// The earliest time at which this node may campaign.
     fn after(&self, now: Moment) -> Moment {
         let turn = self.turn();
         if turn.voting > 0 { turn.after.max(now + WRITING_LOOK) } else { turn.after }
     }
 
-    /// This node votes for another: until that is written down, and a while longer, it does not stand itself.
+    /// Registers a vote for another node. This node does not campaign until the vote is persisted and the election has
+    /// had time to end.
     fn vote(&self, quorum: &Quorum, candidate: NodeId) -> Voting {
         self.turn().voting += 1;
         Voting { candidacy: self.clone(), quorum: quorum.clone(), candidate }
     }
 
-    /// What is said to a claim, where no leader is heard. If it is a yes, this node does not stand before `waits_until`.
+    /// Decides a pre-vote request, assuming that there is no live leader. If it is granted, this node does not campaign
+    /// before `waits_until`.
     fn judge(&self, mine: Claim, theirs: Claim, waits_until: Moment) -> Opinion {
         let mut turn = self.turn();
         if mine.last > theirs.last || turn.asks && mine > theirs {
@@ -124,7 +129,7 @@ impl Candidacy {
     }
 }
 
-/// This node writes a vote down, until this is dropped.
+/// Guard that exists while this node persists a vote.
 struct Voting {
     candidacy: Candidacy,
     quorum: Quorum,
@@ -139,11 +144,11 @@ impl Drop for Voting {
     }
 }
 
-/// What those say who were asked, as it comes.
+/// The responses to a round of pre-vote requests.
 struct Answers(JoinSet<Option<(NodeId, Opinion)>>);
 
 impl Answers {
-    /// The next that answers; `None` when nobody does any more.
+    /// The next response, or `None` when all requests have completed or failed.
     async fn next(&mut self) -> Option<(NodeId, Opinion)> {
         loop {
             if let Ok(Some(answer)) = self.0.join_next().await? {
@@ -154,12 +159,13 @@ impl Answers {
 }
 
 impl Consensus {
-    /// Lets others stand first: for a node that knows that it is hardly reached.
+    /// Delays this node's elections so that other nodes campaign first. Set it when peers have trouble reaching this
+    /// node.
     pub fn set_reluctant(&self, reluctant: bool) {
         self.candidacy.0.reluctant.store(reluctant, Ordering::Relaxed);
     }
 
-    /// Stands for election whenever a leader is missed, until the consensus stops.
+    /// Campaigns whenever the election timeout expires. Runs until the consensus stops.
     pub(crate) async fn stand_when_missed(self, seed: Option<u64>) {
         let mut dice = seed.map_or_else(fastrand::Rng::new, fastrand::Rng::with_seed);
         let mut between = move |(least, most): (Duration, Duration)| {
@@ -184,22 +190,23 @@ impl Consensus {
             let patience = self.quorum.election_timeout() + jitter;
             let is_due = if is_wanted { self.quorum.misses_leader() } else { self.quorum.silent() >= patience };
             let now = self.quorum.now();
-            // It may have voted for another since this wait began: who stood then would depose the leader that it had just elected.
+            // This node may have voted during the wait. Campaigning now would depose the leader that it has just
+            // elected.
             if !is_due || self.candidacy.after(now) > now {
                 continue;
             }
             let may_stand =
                 |status: &RaftStatus| status.role != Role::Leader && status.voters.contains(&status.node_id);
-            // Who cannot write down its own vote would only keep the others from standing.
+            // A node that cannot persist its own vote would only keep the others from campaigning.
             if self.outdated().is_some() || self.waits.hangs() || !self.with_status(may_stand) {
                 retry = self.quorum.now() + lease / 4;
                 continue;
             }
             let Some(stood) = self.closing.run_until_cancelled(self.stand()).await else { return };
             if let Err(error) = &stood {
-                tracing::debug!(%error, "no election");
+                tracing::debug!(%error, "failed to start an election");
             }
-            // One that fails is tried again after a time that differs from the others'.
+            // Retry a failed campaign after a random delay, so that candidates do not collide again.
             let pause = if matches!(stood, Ok(true)) { lease } else { between((lease / 4, lease)) };
             (jitter, retry) = (between(spread), self.quorum.now() + pause);
         }
@@ -209,14 +216,15 @@ impl Consensus {
         Claim { last: self.end.get(), node: self.with_status(|status| status.node_id) }
     }
 
-    /// Stands for election where a majority would vote for this node; whether there is a leader then.
+    /// Runs a pre-vote and, if a majority grants it, an election. Returns whether the cluster then has a leader.
     async fn stand(&self) -> Result<bool, ConsensusError> {
         let status = self.status();
         {
             let mut turn = self.candidacy.turn();
             (turn.asks, turn.gave_way, turn.after) = (true, false, Moment::default());
         }
-        // Until it is over, who has a worse claim is told so: on a slow disk that takes longer than their patience.
+        // Worse candidates are rejected until the campaign ends. On a slow disk, that takes longer than their election
+        // timeout.
         let stood = self.stand_by(&status).await;
         self.candidacy.turn().asks = false;
         stood
@@ -226,7 +234,7 @@ impl Consensus {
         if !self.has_majority(status).await || self.candidacy.turn().gave_way {
             return Ok(false);
         }
-        // One that is heard again meanwhile leads on; one that comes back later comes too late.
+        // Give up if the leader was seen during the pre-vote. From here on, the old leader is ignored.
         if !self.quorum.let_go(status.node_id, ELECTION_MAX) {
             return Ok(false);
         }
@@ -238,8 +246,8 @@ impl Consensus {
         is_decided
     }
 
-    /// Waits until an election has an end that was begun in the term `before`; whether there is a leader then. Who stood anew while
-    /// others still write their votes to slow disks would never have one.
+    /// Waits for the end of an election that started in term `before`, and returns whether there is a leader.
+    /// Restarting the election while voters are still writing to slow disks would never produce one.
     pub(crate) async fn is_decided(&self, before: u64) -> bool {
         let over = self.wait_for_status(|now| now.term > before && (now.role == Role::Leader || now.leader.is_some()));
         let (mut over, began) = (pin!(over), self.quorum.now());
@@ -254,7 +262,8 @@ impl Consensus {
         }
     }
 
-    /// Whether this node, or somebody who lives, is writing down his vote for it; or this node that it was elected.
+    /// Whether the election is still progressing: this node is persisting its vote or its victory, or a reachable voter
+    /// has not responded yet.
     async fn is_being_voted(&self) -> bool {
         if self.waits.hangs() {
             return false;
@@ -264,7 +273,7 @@ impl Consensus {
         self.waits.any() || self.leading(&status).is_some() || self.ask(&status, awaited).next().await.is_some()
     }
 
-    /// Asks some of the other voters; who they are that answer, and what they say.
+    /// Sends a pre-vote request to each of `nodes`.
     fn ask(&self, status: &RaftStatus, nodes: impl IntoIterator<Item = NodeId>) -> Answers {
         let mut asked = JoinSet::new();
         let Ok(payload) = network::encode(&self.claim()) else { return Answers(asked) };
@@ -280,7 +289,7 @@ impl Consensus {
         Answers(asked)
     }
 
-    /// Asks the other voters.
+    /// Runs a pre-vote and returns whether a majority granted it.
     async fn has_majority(&self, status: &RaftStatus) -> bool {
         let mut answers = self.ask(status, status.voters.iter().copied().filter(|node| *node != status.node_id));
         let mut voting = BTreeSet::from([status.node_id]);
@@ -294,7 +303,7 @@ impl Consensus {
         true
     }
 
-    /// Says whether this node would vote for who misses the leader.
+    /// Handles a pre-vote request.
     pub(crate) fn pre_vote(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let theirs: Claim = read(payload)?;
         let mine = self.claim();
@@ -304,18 +313,19 @@ impl Consensus {
             && self.quorum.let_go(theirs.node, step(LET_GO_LIMIT));
         let opinion = if is_for { Opinion::For } else { Opinion::Against };
         if mine.last > theirs.last && self.candidacy.turn().voting == 0 {
-            // It would wait for a time of its own else, and the other ask in vain.
+            // This node has the longer log, so campaign now. Otherwise the requester would retry in vain until this
+            // node's timeout.
             self.candidacy.0.wanted.notify_one();
         }
         network::encode(&opinion).map_err(stopped)
     }
 
-    /// Whether this node hears another leader than this candidate was, or leads.
+    /// Whether this node must refuse `candidate`, because it is the leader itself or follows another live leader.
     fn is_bound(&self, candidate: NodeId) -> bool {
         self.quorum.is_promised(candidate) || self.with_status(|status| self.quorum.is_followed(status))
     }
 
-    /// Answers a candidate's request for this node's vote; `is_chosen` where the leader wants it to be elected.
+    /// Handles a vote request. `is_transfer` is set if the leader chose the candidate in a leadership transfer.
     pub(crate) async fn vote(&self, payload: &[u8], is_chosen: bool) -> Result<Bytes, ConsensusError> {
         let request: VoteRequest<NodeId> = read(payload)?;
         let (vote, last) = (self.last_vote(), self.end.get());
@@ -326,8 +336,8 @@ impl Consensus {
             return network::encode(&refused).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);
-        // openraft has a lease of its own, which a vote that is not committed ends; whether the log is long enough it checks
-        // again.
+        // openraft has its own leader lease, which adopting an uncommitted vote ends. It then checks the candidate's
+        // log again.
         within(network::CALL_LIMIT, self.adopt(request.vote)).await??;
         network::encode(&self.raft.vote(request).await).map_err(stopped)
     }
@@ -339,13 +349,14 @@ mod tests {
 
     use super::*;
 
-    /// Five that were asked by one another all the time, and gave way each time, had no leader for good.
+    /// If every granted pre-vote cancelled the node's next campaign, five nodes that keep polling each other would
+    /// never elect a leader.
     #[test]
     fn only_who_asks_at_the_same_time_is_given_way_to_for_longer_than_a_moment() {
         let claim = |node| Claim { last: None, node };
         let candidacy = Candidacy::default();
         assert_eq!(candidacy.judge(claim(2), claim(1), Moment::default()), Opinion::For);
-        assert!(!candidacy.turn().gave_way, "it may stand itself when it has a majority");
+        assert!(!candidacy.turn().gave_way, "an idle node may still campaign later");
         candidacy.turn().asks = true;
         assert_eq!(candidacy.judge(claim(2), claim(1), Moment::default()), Opinion::Against);
         assert_eq!(candidacy.judge(claim(2), claim(3), Moment::default()), Opinion::For);
@@ -357,7 +368,9 @@ mod tests {
         let claim = |term, index, node| Claim { last: Some(LogId::new(CommittedLeaderId::new(term, 1), index)), node };
         assert!(claim(2, 5, 1) > claim(1, 9, 3), "a later term");
         assert!(claim(2, 6, 1) > claim(2, 5, 3));
-        assert!(claim(2, 5, 3) > claim(2, 5, 1), "of equals one has to");
+        assert!(claim(2, 5, 3) > claim(2, 5, 1), "the node id breaks ties");
         assert!(Claim { last: None, node: 9 } < claim(1, 0, 1));
     }
 }
+
+//~ POLL_LIMIT>PRE_VOTE_TIMEOUT ASKED_LIMIT>VOTE_REQUEST_WAIT LET_GO_LIMIT>IGNORE_LEADER_TIMEOUT ELECTION_LIMIT>ELECTION_STEP_TIMEOUT WRITING_LOOK>VOTE_POLL_INTERVAL Claim>PreVoteRequest Opinion>PreVoteResponse Turn>CampaignState turn>state wanted>campaign_now asks>is_campaigning gave_way>has_yielded judge>decide_pre_vote Voting>VoteGuard Answers>PreVoteResponses stand_when_missed>run_election_timer dice>rng patience>election_timeout stand>campaign stand_by>run_campaign stood>outcome may_stand>may_campaign is_decided#3>wait_for_election is_being_voted>is_election_progressing ask>request_pre_votes has_majority>wins_pre_vote pre_vote>handle_pre_vote vote#1>handle_vote is_chosen>is_transfer claim#0>pre_vote_request only_who_asks_at_the_same_time_is_given_way_to_for_longer_than_a_moment>node_yields_only_during_its_own_campaign who_has_more_of_the_log_has_the_better_claim>longer_log_takes_priority

@@ -1,6 +1,6 @@
-//! Log entries with file content, each in a file of its own beside sled, which holds an empty value for it.
+//! Stores each log entry that carries file content in its own file. sled holds only an empty value for such an entry.
 //!
-//! sled keeps large values in memory far beyond its cache's size, and their bytes on disk long after they were removed.
+//! sled would keep large values in memory far beyond its cache size, and on disk long after their removal.
 
 use std::{
     fs, io,
@@ -10,9 +10,9 @@ use std::{
 
 use crate::{files, threads::Mutex};
 
-const UNPOISONED: &str = "nothing panics while it holds the removed keys";
+const UNPOISONED: &str = "the removed keys lock is not poisoned";
 
-/// The folder. Clones share it.
+/// Handle to the folder of entry files. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct EntryFiles {
     dir: PathBuf,
@@ -21,7 +21,7 @@ pub(crate) struct EntryFiles {
 }
 
 impl EntryFiles {
-    /// Opens or creates the folder within sled's.
+    /// Opens or creates the folder inside sled's folder.
     pub(crate) fn open(log_dir: &Path) -> io::Result<Self> {
         let dir = log_dir.join("entries");
         if !dir.exists() {
@@ -45,7 +45,7 @@ impl EntryFiles {
         fs::read(&path).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
     }
 
-    /// It is durable when this returns.
+    /// Writes an entry file, which is durable when this returns.
     pub(crate) fn write(&self, key: &[u8], value: &[u8]) -> io::Result<()> {
         files::replace(&self.path(key), value)
     }

@@ -24,7 +24,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// The pause before each of the journal's two files is erased. Writes would have to wait for an unfinished checkpoint.
 const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 
-/// The newest entry that erased file content and has not been dealt with; 0 for none. Clones share it.
+/// The index of the newest entry whose deleted content is still on disk, or 0. Clones share the same value.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Erasures(Arc<AtomicU64>);
 
@@ -33,7 +33,8 @@ impl Erasures {
         self.0.fetch_max(index, Ordering::Relaxed);
     }
 
-    /// For a state that does not show which entry erased content: one from a snapshot, or one whose level was just raised.
+    /// Schedules an erasure when the responsible entry is unknown: after loading a snapshot or raising the feature
+    /// level.
     pub(crate) fn note_state(&self, machine: &Machine, index: LogIndex) {
         if machine.may_have_erased_content() {
             self.note(index);
@@ -45,7 +46,7 @@ impl Erasures {
     }
 }
 
-/// The task.
+/// The background task that erases deleted content.
 pub(crate) struct Eraser {
     erasures: Erasures,
     log: LogStore,
@@ -107,8 +108,10 @@ async fn tend_content_file(consensus: &Consensus) {
             tracing::warn!(%error, "deleted file content could not be erased; new content will overwrite it");
         }
     }
-    // An idle node applies nothing, so it would not notice. Building a snapshot reports the failure to openraft.
+    // An idle node applies nothing, so it would not notice the failure. Building a snapshot reports it to openraft.
     while consensus.raft.trigger().snapshot().await.is_ok() {
         sleep(POLL_EVERY).await;
     }
 }
+
+//~ tend_content_file>maintain_content_file note>schedule note_state>schedule_for_state

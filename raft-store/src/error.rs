@@ -1,48 +1,50 @@
-//! What can go wrong, and what to do about it.
+//! The errors of this crate.
 
 use std::{path::PathBuf, time::Duration};
 
 use autoradio_machine::{ClusterId, LogIndex, NodeId, Refusal};
 
-/// Why a proposal or read was not carried out.
+/// Why a proposal, read or membership change failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ConsensusError {
-    /// The machine refused the command.
+    /// The state machine rejected the command.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// Another node leads: ask there.
-    #[error("this node does not lead")]
+    /// The request must be sent to the leader.
+    #[error("this node is not the leader")]
     NotLeader {
-        /// Who leads, where known.
+        /// The current leader, if it is known.
         leader: Option<NodeId>,
     },
-    /// This node led, and no majority of the voters answers it: surely not carried out.
-    #[error("no majority of the cluster can be reached; changes are refused until one is")]
+    /// This node was the leader, but cannot reach a majority of the voters. The command was not applied.
+    #[error("no majority of the cluster is reachable; changes are refused until enough nodes are back")]
     NoQuorum,
-    /// No answer in time. A proposal may still be carried out later.
-    #[error("not done within {0:?} (is a majority of the cluster in reach?); a change may or may not have been made")]
+    /// The request timed out. A proposal may still be applied later.
+    #[error(
+        "timed out after {0:?}; a change may or may not have been applied. Check that a majority of the cluster is reachable"
+    )]
     Timeout(Duration),
-    /// A command that no entry may carry.
-    #[error("the change is {bytes} bytes long; at most {max} are possible")]
+    /// The command exceeds the size limit of a log entry.
+    #[error("the change is too large: {bytes} bytes, and the limit is {max}")]
     TooLarge {
-        /// Its bytes.
+        /// The size of the encoded command.
         bytes: usize,
-        /// What is possible.
+        /// The limit in bytes.
         max: usize,
     },
-    /// There is no room on a disk that the change needs: surely not carried out.
-    #[error("a disk is full: {0}; changes are refused until there is room, and go on by themselves then")]
+    /// A disk that the change needs is full. The command was not applied.
+    #[error("a disk is full: {0}; changes are refused until space is freed, and then resume automatically")]
     NoSpace(String),
-    /// The membership change asked for cannot be made now.
+    /// The requested membership change or leadership transfer is not possible now.
     #[error("membership cannot be changed now: {0}")]
     Membership(String),
-    /// Stopped.
+    /// The consensus has shut down or failed, for the given reason.
     #[error("the consensus has stopped: {0}")]
     Stopped(String),
 }
 
 impl ConsensusError {
-    /// The same for another who shared what failed. (Refusals are answered one by one and never shared.)
+    /// Copies the error for each caller in a failed batch. Refusals are per command, so they never need copying.
     #[must_use]
     pub fn copy(&self) -> Self {
         match self {
@@ -55,83 +57,83 @@ impl ConsensusError {
     }
 }
 
-/// Log, snapshots or identity could not be read or written.
+/// The log, the snapshots or the identity could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Another process has it open.
+    /// Another process has the store open.
     #[error("{dir} is in use: another autoradio-node is running on it")]
     InUse {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
     },
-    /// Damaged: must not be rebuilt silently.
-    #[error("{dir} is damaged ({reason}); remove this node from the cluster, move the folder away, and join anew")]
+    /// The store is corrupt. It must not be rebuilt silently.
+    #[error("{dir} is damaged ({reason}); remove this node from the cluster, move the folder away, and join again")]
     Damaged {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
-        /// What was found.
+        /// A description of the corruption.
         reason: String,
     },
-    /// Damaged, and moved aside: what is left in its place is for another node.
+    /// The store was corrupt and has been quarantined. Only a node with a new id may use the folder.
     #[error(
-        "{dir} was damaged ({reason}) and has been moved to {moved_to}; it must not run again as node {node_id:x}, which \
-         may have forgotten what it promised. Remove that node from the cluster, on another node: radioctl node remove \
-         {node_id:x} (or etcdctl member remove {node_id:x}); then join anew, here: autoradio-node join HOST"
+        "{dir} was damaged ({reason}) and has been moved to {moved_to}. Node {node_id:x} must not run again, because it may \
+        have lost votes or acknowledged writes. On another node, run: radioctl node remove {node_id:x} (or etcdctl \
+        member remove {node_id:x}). Then join again from this machine: autoradio-node join HOST"
     )]
     MovedAside {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
-        /// Where what was in it is now.
+        /// The folder that now holds the corrupt files.
         moved_to: PathBuf,
-        /// What was found.
+        /// A description of the corruption.
         reason: String,
-        /// The node that it was.
+        /// The id of the node that owned the store.
         node_id: NodeId,
     },
-    /// No snapshot can be read that the log follows; log and vote are whole.
+    /// No readable snapshot reaches the start of the log. The log and the vote are intact.
     #[error(
-        "{dir}: {reason}; other nodes were asked for a new one: {asked}. Start this node again when others run, and it is \
-         fetched; a cluster that has no other node is restored from a backup"
+        "{dir}: {reason}; fetching a snapshot from another node failed: {asked}. Restart this node while other nodes are \
+        running; if the cluster has no other node, restore it from a backup"
     )]
     SnapshotLost {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
-        /// What is wrong with those that are there.
+        /// Why the local snapshots are unusable.
         reason: String,
-        /// From where on the log follows.
+        /// The log index that a replacement snapshot must reach.
         at_least: LogIndex,
-        /// What came of asking.
+        /// Why no snapshot could be fetched from another node.
         asked: String,
     },
-    /// Another node's.
-    #[error("{dir} belongs to node {node_id:x} of cluster {cluster_id:x}, which is not this one; see --data-dir")]
+    /// The folder belongs to another node.
+    #[error("{dir} belongs to node {node_id:x} of cluster {cluster_id:x}, not to this node; check --data-dir")]
     Foreign {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
-        /// Whose it is.
+        /// The node that owns the folder.
         node_id: NodeId,
-        /// Of which cluster.
+        /// The cluster of that node.
         cluster_id: ClusterId,
     },
-    /// Written by a newer program.
-    #[error("{dir} has format {found}, this program reads up to {known}; upgrade autoradio")]
+    /// A newer release wrote the store.
+    #[error("{dir} has format {found}, but this version supports only up to {known}; upgrade autoradio")]
     Newer {
-        /// The folder.
+        /// The store's folder.
         dir: PathBuf,
-        /// The format found.
+        /// The format version on disk.
         found: u8,
-        /// The newest known.
+        /// The newest format version that this release can read.
         known: u8,
     },
-    /// What the log has is of a newer program.
+    /// The log contains commands that only a newer release can apply.
     #[error("{0}")]
     Outdated(String),
-    /// The system's error.
+    /// An IO operation failed.
     #[error("{what}: {source}")]
     Io {
-        /// What was being done.
+        /// The operation, such as "reading PATH".
         what: String,
-        /// Why it failed.
+        /// The underlying error.
         source: std::io::Error,
     },
 }

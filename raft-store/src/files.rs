@@ -1,4 +1,4 @@
-//! Files that are whole or not there.
+//! Helpers for atomic and durable file operations.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -9,20 +9,20 @@ use std::{
 
 use crate::disk::Fill;
 
-/// How much of a large file is synced at a time: syncs of the log wait for what is on its way to the same disk.
+/// A large file is synced in steps of this size, because syncs of the log wait for pending writes to the same disk.
 const SYNC_EVERY_BYTES: usize = 4 << 20;
 
-/// Makes a folder, if it is not there, and closes it to other users: logs and snapshots have the hashes of passwords.
+/// Creates a folder if needed and makes it private to this user, because logs and snapshots contain password hashes.
 pub(crate) fn private_folder(dir: &Path) -> io::Result<()> {
     const MODE: u32 = 0o700;
-    // Icecast, as another user, may have to pass through those above.
+    // The parents keep their default mode: Icecast runs as another user and may need to traverse them.
     dir.parent().map_or(Ok(()), fs::create_dir_all)?;
     DirBuilder::new().recursive(true).mode(MODE).create(dir)?;
-    // One that an earlier version made, or somebody else.
+    // An earlier release or the operator may have created the folder with a wider mode.
     if fs::metadata(dir)?.permissions().mode() & 0o077 != 0
         && let Err(error) = fs::set_permissions(dir, fs::Permissions::from_mode(MODE))
     {
-        tracing::warn!(dir = %dir.display(), %error, "other users can read this folder, which holds hashes of passwords");
+        tracing::warn!(dir = %dir.display(), %error, "other users can read this folder, which contains password hashes; run chmod 700 on it");
     }
     Ok(())
 }
@@ -32,19 +32,18 @@ pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Writes a file under a temporary name, fsyncs it, renames it, and fsyncs the folder: whatever happens, the old file
-/// or the new one is there.
+/// Replaces a file atomically: writes a temporary file, fsyncs it, renames it, and fsyncs the folder.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_with(path, &mut |out| out.write_all(bytes))
 }
 
-/// [`replace`] for bytes that are produced bit by bit.
+/// Like [`replace`], but `fill` streams the contents.
 pub(crate) fn replace_with(path: &Path, fill: &mut Fill<'_>) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut out = BufWriter::new(SyncingWriter { file: File::create(&temporary)?, unsynced_bytes: 0 });
     let written = fill(&mut out).and_then(|()| out.into_inner()?.file.sync_all());
     if let Err(error) = written {
-        // On a full disk, the log needs that space.
+        // Remove the partial file, because on a full disk the log needs its space.
         if let Err(error) = fs::remove_file(&temporary) {
             tracing::warn!(%error, file = %temporary.display(), "an unfinished file could not be removed");
         }
@@ -54,7 +53,7 @@ pub(crate) fn replace_with(path: &Path, fill: &mut Fill<'_>) -> io::Result<()> {
     sync_folder(path.parent().unwrap_or(Path::new(".")))
 }
 
-/// Removes what a [`replace`] left in a folder when it was cut off.
+/// Removes the temporary files that an interrupted [`replace`] left in a folder.
 pub(crate) fn remove_unfinished(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
@@ -110,3 +109,5 @@ mod tests {
         }
     }
 }
+
+//~ private_folder>create_private_folder a_private_folder_is_closed_to_others_new_or_old>new_and_existing_folders_become_private

@@ -1,5 +1,5 @@
-//! Group commit: one thread makes everything durable that was written since its last turn, by one write and one fdatasync,
-//! and only then tells those who wait.
+//! Group commit. One thread makes all writes since its last sync durable with one write and one fdatasync, and only
+//! then notifies the waiters.
 
 use std::io;
 
@@ -12,13 +12,13 @@ use crate::{
     },
 };
 
-/// Appends on their way to the disk; openraft itself has far fewer in flight.
+/// The queue length for sync requests. openraft has far fewer appends in flight.
 const WAITERS_MAX: usize = 1_024;
 
-/// What makes earlier writes durable.
+/// A function that makes all earlier writes durable.
 pub(crate) type Sync = Box<dyn FnMut() -> io::Result<()> + Send>;
 
-/// The way to the thread; it ends when the last of these is dropped.
+/// Handle to the flusher thread. The thread exits when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Flusher {
     waiters: SyncSender<Done>,
@@ -31,7 +31,7 @@ impl Flusher {
         Ok((Self { waiters }, thread))
     }
 
-    /// Tells `done` when everything written before is durable.
+    /// Calls `done` when all earlier writes are durable.
     pub(crate) fn wait(&self, done: Done) {
         if let Err(lost) = self.waiters.send(done) {
             (lost.0)(Err(gone()));
@@ -40,20 +40,20 @@ impl Flusher {
 }
 
 fn gone() -> io::Error {
-    io::Error::other("the thread that syncs the log has ended")
+    io::Error::other("the thread that syncs the log has exited")
 }
 
 fn run(receiver: &Receiver<Done>, mut sync: Sync) {
-    // After a failure the kernel takes the pages that were not written for clean, and says that all is well the next time:
-    // nothing is durable any more until the log was opened anew.
+    // After a failed fsync, the kernel marks the unwritten pages as clean and the next fsync succeeds. So every later
+    // sync must fail too, until the log is reopened.
     let mut failed: Option<io::Error> = None;
     while let Ok(first) = receiver.recv() {
-        // Whoever waits now has written before now.
+        // Every queued waiter has already done its write, so one sync covers them all.
         let waiters: Vec<_> = std::iter::once(first).chain(receiver.try_iter()).collect();
         if failed.is_none()
             && let Err(error) = caught(&mut sync)
         {
-            tracing::error!(%error, "the log could not be made durable");
+            tracing::error!(%error, "failed to sync the log to disk");
             failed = Some(error);
         }
         for waiter in waiters {
@@ -66,11 +66,11 @@ fn run(receiver: &Receiver<Done>, mut sync: Sync) {
             }
         }
     }
-    // Nobody waits for what was written since, which makes a start after this one shorter.
+    // Nothing waits for the remaining writes, but syncing them speeds up the next start.
     if failed.is_none()
         && let Err(error) = caught(&mut sync)
     {
-        tracing::warn!(%error, "what was written last could not be made durable");
+        tracing::warn!(%error, "failed to sync the log at shutdown");
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    /// A disk that does what it is told, in order; then all is well.
+    /// A flusher whose syncs return the scripted results in order, and then succeed. Also returns the sync counter.
     fn disk(mut script: Vec<io::Result<()>>) -> (Flusher, Arc<Mutex<u32>>) {
         let syncs = Arc::new(Mutex::new(0));
         let count = syncs.clone();
@@ -94,16 +94,16 @@ mod tests {
 
     fn wait(flusher: &Flusher) -> io::Result<()> {
         let (sender, receiver) = sync_channel(1);
-        flusher.wait(Box::new(move |result| sender.send(result).expect("it is waited for")));
-        receiver.recv().expect("an answer")
+        flusher.wait(Box::new(move |result| sender.send(result).expect("the receiver is alive")));
+        receiver.recv().expect("the callback runs")
     }
 
-    /// The thread ended with it: who waited heard nothing, and a leader waited for its disk for good.
+    /// If the panic ended the thread, a leader would wait for its disk forever.
     #[test]
     fn a_sync_that_panics_is_a_disk_that_failed() {
         let (flusher, _thread) = Flusher::start(Box::new(|| panic!("sled gave up"))).unwrap();
         assert!(wait(&flusher).unwrap_err().to_string().contains("sled gave up"));
-        assert!(wait(&flusher).is_err(), "the thread goes on");
+        assert!(wait(&flusher).is_err(), "the thread keeps responding");
     }
 
     #[test]
@@ -115,3 +115,5 @@ mod tests {
         assert_eq!(*syncs.lock().unwrap(), 2);
     }
 }
+
+//~ Sync>SyncFn gone>thread_exited a_sync_that_panics_is_a_disk_that_failed>panic_in_sync_is_an_error a_disk_that_failed_once_is_never_believed_again>sync_failure_is_permanent

@@ -11,20 +11,20 @@ use crate::{
     files,
 };
 
-/// The file for the content of sound files, beside the folder of snapshots.
+/// The name of the file for audio file content. It lies next to the snapshot folder.
 pub(crate) const CONTENT_FILE: &str = "file-content";
 
-/// A folder of files, each whole or not there.
+/// A folder whose files are replaced atomically.
 pub(crate) struct FolderFiles {
     dir: PathBuf,
 }
 
 impl FolderFiles {
-    /// Opens or makes the folder, and removes what an earlier process left behind.
+    /// Opens or creates the folder, and removes the temporary files of an earlier process.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&dir)?;
         files::remove_unfinished(&dir)?;
-        // Not truncated: during a hand-over, the process before may still play from it.
+        // Unlink instead of truncating: during a handover, the previous process may still be playing from the file.
         files::remove_if_present(&dir.with_file_name(CONTENT_FILE))?;
         Ok(Self { dir })
     }

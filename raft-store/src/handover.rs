@@ -1,9 +1,9 @@
-//! Leadership is handed over: the leader lets what is under way end, and tells a voter that has all it has to stand for
-//! election at once (the Raft thesis, 3.10).
+//! Leadership transfer (Ongaro's dissertation, §3.10). The leader finishes the proposals in flight, waits until the
+//! target voter has its whole log, and tells that voter to start an election at once.
 //!
-//! openraft 0.9 has no such thing. Votes of a candidate that the leader chose are sent as [`RpcKind::HandedVote`], for which
-//! voters do not wait until they miss the leader; whether its log is long enough is checked as ever, so that nothing can be
-//! lost by it.
+//! openraft 0.9 does not implement this. The target sends its vote requests as [`RpcKind::TransferVote`], which voters
+//! grant even though their leader is alive. They still check that the candidate's log is up to date, so no entry can be
+//! lost.
 
 use std::{
     sync::{
@@ -30,18 +30,18 @@ use crate::{
 /// Round trips that a handover takes: for the last write, the request to the successor, its election and its first append.
 const HANDOVER_ROUND_TRIPS: u32 = 5;
 
-/// Whether this node stands for election by its leader's wish.
+/// Set while this node campaigns as the target of a leadership transfer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Chosen(Arc<AtomicBool>);
 
 impl Chosen {
-    /// How the votes of this moment are sent.
+    /// The RPC kind to use for vote requests now.
     pub(crate) fn vote_kind(&self) -> RpcKind {
         if self.0.load(Ordering::Relaxed) { RpcKind::HandedVote } else { RpcKind::Vote }
     }
 }
 
-/// Chosen for as long as this lives, however its task ends.
+/// Guard that keeps the flag set. Dropping it clears the flag, even if the task is cancelled.
 struct ChosenNow(Chosen);
 
 impl ChosenNow {
@@ -58,13 +58,14 @@ impl Drop for ChosenNow {
 }
 
 impl Consensus {
-    /// On the leader: hands leadership to `target`, or to the voter that has most of the log; who leads then.
+    /// On the leader: transfers leadership to `target`, or else to the voter with the longest log. Returns the new
+    /// leader.
     ///
-    /// Proposals wait meanwhile, and are told who leads when it is over. An attempt that fails changes nothing, or ends in
-    /// an ordinary election. `limit` is for a LAN, and grows with the round trip.
+    /// Proposals wait during the transfer and then fail with `NotLeader`. A failed transfer either changes nothing or
+    /// leads to a normal election. `limit` is the timeout on a LAN, and is extended by the round-trip time.
     ///
     /// # Errors
-    /// `NotLeader`; `Membership` where `target` is no other voter; `Timeout`.
+    /// `NotLeader`, `Timeout`, or `Membership` if `target` is not a reachable voter.
     pub fn hand_over(&self, target: Option<NodeId>, limit: Duration) -> BoxFuture<'_, Result<NodeId, ConsensusError>> {
         Box::pin(async move {
             let status = self.status();
@@ -86,7 +87,7 @@ impl Consensus {
             });
             timeout_at(deadline, caught_up).await.map_err(|_| late())??;
             let left = deadline.saturating_duration_since(Instant::now());
-            // The voters are released from what they promised this node.
+            // The transfer releases the voters from their promise, so this node can no longer rely on its lease.
             let _unsure = self.quorum.hand_on(status.term);
             let by: Ballot = (status.term, status.node_id);
             let payload = network::encode(&by).map_err(stopped)?;
@@ -101,22 +102,22 @@ impl Consensus {
         })
     }
 
-    /// Stands for election by the leader's wish, until it leads or another does.
+    /// Handles the leader's request to take over: starts an election and waits for its result.
     pub(crate) async fn take_over(&self, payload: &[u8]) -> Result<(), ConsensusError> {
         let status = self.status();
-        // Earlier versions do not say who wishes it.
+        // Earlier releases send an empty payload, without the requesting leader.
         if !payload.is_empty() {
             let by: Ballot = read(payload)?;
             if (status.term, status.leader) != (by.0, Some(by.1)) {
-                // It was long on its way: the others would break what they have promised to who leads now.
+                // This is a delayed request from an earlier leader. Obeying it would break the current leader's lease.
                 return Err(ConsensusError::NotLeader { leader: status.leader });
             }
         }
         if self.waits.hangs() {
-            return Err(ConsensusError::Membership("its disk does nothing".into()));
+            return Err(ConsensusError::Membership("the target node's disk is stalled".into()));
         }
         if !status.voters.contains(&status.node_id) {
-            return Err(ConsensusError::Membership("a node that does not vote cannot lead".into()));
+            return Err(ConsensusError::Membership("only a voter can become the leader".into()));
         }
         if let Some(reason) = self.outdated() {
             return Err(ConsensusError::Membership(reason.to_owned()));
@@ -126,8 +127,8 @@ impl Consensus {
         if self.is_decided(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
     }
 
-    /// Takes over a vote that is not committed, as an append would bring it: it continues an entry that nobody has, so that
-    /// the vote is all that is taken. Where this node has seen a later one, not even that.
+    /// Makes openraft adopt an uncommitted vote, unless it has seen a later one. The vote is passed in an append whose
+    /// `prev_log_id` cannot exist, so nothing else changes.
     pub(crate) async fn adopt(&self, vote: Vote) -> Result<(), ConsensusError> {
         let nowhere = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
         let nothing = AppendEntriesRequest::<TypeConfig> {
@@ -140,7 +141,7 @@ impl Consensus {
     }
 }
 
-/// Who is to lead next.
+/// Picks the next leader: `wanted` if it is another voter, or by default the voter with the longest log.
 fn successor(status: &RaftStatus, wanted: Option<NodeId>) -> Result<NodeId, ConsensusError> {
     let mut others = status.voters.iter().copied().filter(|id| *id != status.node_id);
     let found = match wanted {
@@ -148,8 +149,8 @@ fn successor(status: &RaftStatus, wanted: Option<NodeId>) -> Result<NodeId, Cons
         None => others.max_by_key(|id| status.matched.get(id).copied().unwrap_or_default()),
     };
     let nobody = || match wanted {
-        Some(target) => format!("{target:x} is no voter that could lead"),
-        None => "there is no other voter that could lead".into(),
+        Some(target) => format!("node {target:x} is not a voter, so it cannot become the leader"),
+        None => "there is no other voter to become the leader".into(),
     };
     found.ok_or_else(|| ConsensusError::Membership(nobody()))
 }
@@ -173,3 +174,5 @@ mod tests {
         assert!(successor(&RaftStatus { voters: vec![1], ..status }, None).is_err());
     }
 }
+
+//~ Chosen>TransferFlag ChosenNow>TransferGuard chosen>flag _chosen>_transfer hand_over>transfer_leadership take_over>handle_take_over adopt>adopt_vote late>timed_out _unsure>_lease_release nobody>reason nowhere>impossible_id nothing>empty_append

@@ -1,4 +1,4 @@
-//! Who a node is: a small file beside log and snapshots.
+//! The node's identity, stored in a small file next to the log and the snapshots.
 
 use std::{io, path::Path};
 
@@ -10,12 +10,12 @@ use crate::{StoreError, files, quarantine};
 const FORMAT: u8 = 1;
 const FILE: &str = "identity";
 
-/// Who this node is; written to disk once, when the node is made or joins, and never changed.
+/// The ids of a node and its cluster. They are written to disk when the node is created or joins, and never change.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Identity {
-    /// The cluster.
+    /// The id of the cluster that the node belongs to.
     pub cluster_id: ClusterId,
-    /// The node.
+    /// The node's id, which is never reused.
     pub node_id: NodeId,
 }
 
@@ -26,7 +26,7 @@ struct File {
     cluster_id: ClusterId,
     #[serde(with = "autoradio_machine::hex_serde")]
     node_id: NodeId,
-    /// Of both ids; the first programs wrote none.
+    /// Covers both ids. Absent in files from early versions.
     checksum: Option<u32>,
 }
 
@@ -34,21 +34,21 @@ fn checksum(cluster_id: ClusterId, node_id: NodeId) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&cluster_id.to_be_bytes()), &node_id.to_be_bytes())
 }
 
-/// Who lives in `dir`; `None` where nobody does. An error where a damaged folder was moved aside.
+/// Reads the identity in `dir`, if there is one. Fails if the folder was quarantined.
 pub(crate) fn lives(dir: &Path) -> Result<Option<Identity>, StoreError> {
     let found = read(dir)?;
     quarantine::refuse(dir, found.as_ref())?;
     Ok(found)
 }
 
-/// As [`lives`], for `newcomer`, who may follow a node whose damaged folder was moved aside, and is another.
+/// Like [`load`], but accepts a quarantined folder if `newcomer` is not the node that was quarantined.
 pub(crate) fn lives_or(dir: &Path, newcomer: &Identity) -> Result<Option<Identity>, StoreError> {
     let found = read(dir)?;
     quarantine::refuse(dir, Some(found.as_ref().unwrap_or(newcomer)))?;
     Ok(found)
 }
 
-/// Reads the identity in `dir`; `None` where there is none.
+/// Reads the identity file, or returns `None` if it does not exist.
 fn read(dir: &Path) -> Result<Option<Identity>, StoreError> {
     let bytes = match std::fs::read(dir.join(FILE)) {
         Ok(bytes) => bytes,
@@ -57,17 +57,17 @@ fn read(dir: &Path) -> Result<Option<Identity>, StoreError> {
     };
     let damaged = |reason: String| StoreError::Damaged { dir: dir.to_owned(), reason };
     let file: File =
-        serde_json::from_slice(&bytes).map_err(|e| damaged(format!("its identity cannot be read: {e}")))?;
+        serde_json::from_slice(&bytes).map_err(|e| damaged(format!("the identity file is invalid: {e}")))?;
     if file.format > FORMAT {
         return Err(StoreError::Newer { dir: dir.to_owned(), found: file.format, known: FORMAT });
     }
     if file.checksum.is_some_and(|found| found != checksum(file.cluster_id, file.node_id)) {
-        return Err(damaged("the checksum of its identity is wrong".into()));
+        return Err(damaged("the identity file has a wrong checksum".into()));
     }
     Ok(Some(Identity { cluster_id: file.cluster_id, node_id: file.node_id }))
 }
 
-/// Writes the identity, once; it is on the disk when this returns.
+/// Writes the identity of a new node. The file is durable when this returns.
 pub(crate) fn write(dir: &Path, identity: &Identity) -> Result<(), StoreError> {
     let Identity { cluster_id, node_id } = *identity;
     let file = File { format: FORMAT, cluster_id, node_id, checksum: Some(checksum(cluster_id, node_id)) };
@@ -75,3 +75,5 @@ pub(crate) fn write(dir: &Path, identity: &Identity) -> Result<(), StoreError> {
     files::replace(&dir.join(FILE), &text)
         .map_err(|source| StoreError::Io { what: format!("writing {}", dir.join(FILE).display()), source })
 }
+
+//~ lives>load lives_or>load_for File>IdentityFile

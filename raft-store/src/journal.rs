@@ -1,8 +1,9 @@
-//! The journal: what was written since it was last carried into the database, in two files that are written in turn.
+//! The write-ahead journal. It holds the writes since the last checkpoint, in two files that are used alternately.
 //!
-//! A write of sled's wakes all its threads several times and ends in metadata of the file system. Frames go into files that
-//! were filled with zeros once, and whose size and place hardly ever change: one small write and one fdatasync make durable what
-//! waits. When a file is full the other takes over, as soon as the database has all that is in it; until then the full one grows.
+//! A write to sled wakes all its threads several times and changes file system metadata. The journal's files are
+//! preallocated with zeros and rarely change size, so one small write and one fdatasync make a frame durable. When the
+//! active file is full, the journal rotates to the other file. If that file's checkpoint has not finished yet, the
+//! active file grows instead.
 
 mod frame;
 
@@ -17,26 +18,26 @@ use crate::files;
 
 pub(crate) use frame::Frame;
 
-/// What a file takes; a frame that is larger goes alone.
+/// The preallocated size of a file. A larger frame gets a file to itself.
 pub(crate) const FILE_BYTES: usize = 2 * 1024 * 1024;
 
-/// The two files, open.
+/// The two open journal files.
 pub(crate) struct Journal {
     id: u64,
     files: [File; 2],
-    /// Which of them is being written.
+    /// The index of the file being written.
     turn: usize,
-    /// Where in it the next frame goes.
+    /// The offset of the next frame in that file.
     at: usize,
 }
 
-/// What a journal has.
+/// The contents of a journal when it is opened.
 pub(crate) struct Found {
-    /// Those that the database may not have, one number after the other.
+    /// The frames after the last checkpoint, with consecutive numbers.
     pub(crate) frames: Vec<Frame>,
-    /// The last number that was used.
+    /// The highest frame number used so far.
     pub(crate) last: u64,
-    /// The last one in the file that is not being written: up to there the database must have it before that one may be.
+    /// The last frame number in the inactive file. That file may be reused only after a checkpoint up to this frame.
     pub(crate) other: u64,
 }
 
@@ -48,17 +49,17 @@ fn open(dir: &Path, which: usize) -> io::Result<File> {
     File::options().read(true).write(true).open(path(dir, which))
 }
 
-/// A file's frames, all of them durable.
+/// Reads a file's frames and makes sure that they are durable.
 fn read(mut file: &File, id: u64) -> io::Result<Vec<Frame>> {
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    // What a killed process wrote is there, and may not be on the disk yet; others will be written after it.
+    // A killed process may have left frames that are only in the page cache. Sync them before new frames follow.
     file.sync_data()?;
     Ok(frame::find(id, &bytes))
 }
 
 impl Journal {
-    /// Makes the two files, or makes them empty; they are durable when this returns.
+    /// Creates or resets both files. They are durable when this returns.
     pub(crate) fn make(dir: &Path) -> io::Result<()> {
         for which in 0..2 {
             files::replace(&path(dir, which), &vec![0; FILE_BYTES])?;
@@ -66,10 +67,10 @@ impl Journal {
         Ok(())
     }
 
-    /// Opens the journal of this id, of whose frames the database has those up to `carried`, and reads what it has.
+    /// Opens the journal with this id and reads the frames after `checkpoint`.
     ///
     /// # Errors
-    /// `InvalidData` where a frame is missing that another one follows, `NotFound` where a file is, and the system's.
+    /// `InvalidData` if the frame numbers have a gap, `NotFound` if a file is missing, or any other IO error.
     pub(crate) fn open(dir: &Path, id: u64, carried: u64) -> io::Result<(Self, Found)> {
         let files = [open(dir, 0)?, open(dir, 1)?];
         let [a, b] = files.each_ref().map(|file| read(file, id));
@@ -82,20 +83,20 @@ impl Journal {
         frames.sort_unstable_by_key(|frame| frame.number);
         for (needed, frame) in (carried + 1..).zip(&frames) {
             if frame.number != needed {
-                let text = format!("frame {needed} of its journal cannot be read, and {} can", frame.number);
+                let text = format!("journal frame {needed} is unreadable, but the later frame {} exists", frame.number);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
         }
-        // A database that has more than the journal: the last frames there cannot be read, and are not needed.
+        // The checkpoint may be ahead of the journal if the last frames are unreadable. Those frames are not needed.
         Ok((Self { id, files, turn, at }, Found { frames, last: last.max(carried), other }))
     }
 
-    /// Whether a frame with such a body goes into the file that is being written.
+    /// Whether a frame with this body fits into the active file.
     pub(crate) fn has_room(&self, body: &[u8]) -> bool {
         self.at == 0 || self.at + frame::length(body) <= FILE_BYTES
     }
 
-    /// Goes on at the beginning of the other file, of which nothing may be needed any more.
+    /// Continues at the start of the other file. All frames in that file must have been checkpointed.
     pub(crate) fn turn(&mut self) {
         (self.turn, self.at) = (1 - self.turn, 0);
     }
@@ -103,7 +104,7 @@ impl Journal {
     /// Overwrites the other file with zeros; none of its frames may be needed any more.
     ///
     /// # Errors
-    /// The system's.
+    /// Any IO error.
     pub(crate) fn erase_other(&mut self) -> io::Result<()> {
         let file = &self.files[1 - self.turn];
         file.set_len(FILE_BYTES as u64)?;
@@ -114,9 +115,10 @@ impl Journal {
     /// Writes a frame. It is durable when this returns.
     ///
     /// # Errors
-    /// The system's; what is in the file is not known then.
+    /// Any IO error. The file's contents are then undefined.
     pub(crate) fn append(&mut self, number: u64, body: &[u8]) -> io::Result<()> {
-        let bytes = frame::encode(self.id, number, body).ok_or_else(|| io::Error::other("a frame is too long"))?;
+        let bytes =
+            frame::encode(self.id, number, body).ok_or_else(|| io::Error::other("a journal frame is too long"))?;
         let file = &self.files[self.turn];
         file.write_all_at(&bytes, self.at as u64)?;
         file.sync_data()?;
@@ -135,7 +137,7 @@ mod tests {
         found.frames.iter().map(|frame| frame.number).collect()
     }
 
-    /// A journal that went on in the other file twice: 1 to 3, 4 to 6 over it in the other, 7 over the first.
+    /// A journal that has rotated twice: frames 1 to 3 in file a, 4 to 6 in file b, and 7 over the start of file a.
     fn written(dir: &Path) -> Journal {
         Journal::make(dir).unwrap();
         let (mut journal, found) = Journal::open(dir, ID, 0).unwrap();
@@ -194,3 +196,5 @@ mod tests {
         assert_eq!((found.frames[0].body.len(), journal.turn), (large.len(), 1));
     }
 }
+
+//~ Found>Recovery turn#0>active turn#1>active turn#4>rotate make>create carried>checkpoint what_the_database_does_not_have_comes_back_and_writing_goes_on_behind_it>reopening_recovers_frames_after_the_checkpoint a_torn_end_is_passed_over_and_a_gap_is_not>torn_tail_is_ignored_but_gap_is_an_error a_frame_larger_than_a_file_goes_alone>oversized_frame_gets_its_own_file

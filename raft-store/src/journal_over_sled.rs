@@ -1,7 +1,7 @@
-//! The log's cells: a journal that is quick to write, and sled, into which it is carried.
+//! The production [`Disk`]: a fast write-ahead journal in front of sled.
 //!
-//! What is written is kept here until the database has it, and read from here. A sync writes one frame of the journal; the
-//! database is written behind, when a file of the journal is full.
+//! Writes go to a memtable, which serves reads until the database has them. A sync appends one frame to the journal.
+//! When a journal file is full, a background checkpoint copies the memtable into the database.
 
 use std::{
     collections::BTreeSet,
@@ -26,14 +26,14 @@ use crate::{
     threads::{Mutex, thread::JoinHandle},
 };
 
-pub(crate) const UNPOISONED: &str = "nothing panics while it holds the recent cells";
+pub(crate) const UNPOISONED: &str = "the memtable lock is not poisoned";
 
-/// Log and marks in a folder.
+/// The log and its marks, stored in a folder.
 pub(crate) struct SledDisk {
     recent: Arc<Mutex<Memtable>>,
     database: Database,
     flusher: Flusher,
-    /// Who is told of what is carried.
+    /// The callback for checkpoint progress.
     watched: Watched,
     /// Whether the next sync is to erase a file of the journal.
     erase: Arc<AtomicBool>,
@@ -41,7 +41,7 @@ pub(crate) struct SledDisk {
 
 type Watched = Arc<OnceLock<Moved>>;
 
-/// What makes the log durable, on the flusher's thread.
+/// Writes the journal and starts checkpoints. Runs on the flusher thread.
 struct Writer {
     recent: Arc<Mutex<Memtable>>,
     journal: Journal,
@@ -56,14 +56,14 @@ impl Writer {
         if erase {
             self.carrier.keep_pace(usize::MAX)?;
             self.journal.erase_other()?;
-            // Changing files takes a frame. This one removes a mark that never exists.
+            // Rotation needs a frame to write, so remove a mark that never exists.
             self.recent.lock().expect(UNPOISONED).write(Tree::Marks, vec![(b"erase".to_vec(), None)])?;
         }
         let (number, body, picture) = {
             let mut recent = self.recent.lock().expect(UNPOISONED);
             let Some((number, body)) = recent.take() else { return Ok(()) };
-            // A file that is full is left when the other one is carried. This frame is the first of the next one then, and all that
-            // there is now is durable with it.
+            // Rotate only after the other file's checkpoint has finished. This frame then starts the new file, and
+            // makes the whole memtable durable.
             let is_left = (erase || !self.journal.has_room(&body)) && self.carrier.is_idle();
             (number, body, is_left.then(|| recent.picture()))
         };
@@ -73,8 +73,8 @@ impl Writer {
             return self.carrier.begin(number - 1, picture);
         }
         if !self.journal.has_room(&body) {
-            // Until then it grows, half as fast as that goes on: what is small hardly waits for a slow disk, and no file comes to
-            // have much more than twice what it was made for.
+            // The full file grows until the checkpoint finishes, at half the checkpoint's rate. Small writes thus
+            // hardly wait for a slow disk, and no file grows much beyond twice its preallocated size.
             self.carrier.keep_pace(body.len().saturating_mul(2))?;
         }
         self.journal.append(number, &body)
@@ -82,8 +82,8 @@ impl Writer {
 }
 
 impl SledDisk {
-    /// Opens it in `dir`, and makes it only where `new` says that the node is being made; also gives the thread to wait for
-    /// after the disk was dropped.
+    /// Opens the disk in `dir`, and creates it only if `new` is set. Also returns the flusher thread, which the caller
+    /// should join after dropping the disk.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, JoinHandle<()>), StoreError> {
         let (database, sync) = Database::open(dir, new)?;
         let (watched, erase) = (Watched::default(), Arc::default());
@@ -94,7 +94,7 @@ impl SledDisk {
         Ok((Self { recent, database, flusher, watched, erase }, thread))
     }
 
-    /// What the journal has, and the database does not.
+    /// Rebuilds the memtable from the journal frames after the last checkpoint, and returns it with the sync function.
     fn replay(
         dir: &Path,
         database: &Database,
@@ -125,7 +125,7 @@ impl SledDisk {
     }
 }
 
-/// Shows a cell, if it is one.
+/// Visits a cell unless it was removed.
 fn show(visit: &mut Visit<'_>, key: &[u8], value: Option<&[u8]>) -> io::Result<ControlFlow<()>> {
     value.map_or(Ok(ControlFlow::Continue(())), |value| visit(key, value))
 }
@@ -137,7 +137,8 @@ impl Disk for SledDisk {
     }
 
     fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
-        // These first: what is carried meanwhile is seen twice then, and not left out.
+        // Read the memtable first. A cell that is checkpointed meanwhile is then found in both places rather than in
+        // neither.
         let (recent, all) = {
             let recent = self.recent.lock().expect(UNPOISONED);
             (recent.range(tree, start, end), tree == Tree::Log && recent.has_all_from(start))
@@ -168,7 +169,7 @@ impl Disk for SledDisk {
     }
 
     fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
-        // These first, as in `scan`.
+        // Read the memtable first, as in `scan`.
         let (recent, all) = {
             let recent = self.recent.lock().expect(UNPOISONED);
             (recent.range(tree, start, end), tree == Tree::Log && recent.has_all_from(start))
@@ -203,7 +204,7 @@ impl Disk for SledDisk {
     }
 
     fn watch(&self, moved: Moved) {
-        // There is one log on it.
+        // Only one log uses a disk, so the callback is set only once.
         drop(self.watched.set(moved));
     }
 
@@ -214,3 +215,5 @@ impl Disk for SledDisk {
 
 #[cfg(test)]
 mod tests;
+
+//~ Watched>ProgressSlot watched>progress_slot moved>callback recent>memtable carrier>checkpointer carried>checkpoint picture>contents is_left>should_rotate show>visit_if_present shown>flow Writer>JournalWriter

@@ -1,9 +1,11 @@
-//! What became of the entry that this node proposed last as a leader.
+//! Tracks the outcome of the last entry that this node proposed as leader.
 //!
-//! Where another leader's entries have taken its place, openraft says that this node does not lead, as it does where the entry was
-//! never written. But a third node may have it, and be elected next: then it is carried out after all, and a second time if it was
-//! proposed again. It is lost for good when something else is committed in its place, or something of a later leader before it:
-//! no log can have both.
+//! If a new leader overwrites the entry, openraft returns the same "not leader" error as if the entry had never been
+//! written. But a third node may still have the entry and win the next election. The entry is then applied after all,
+//! and a retry would apply its commands twice.
+//!
+//! The entry is definitely lost only when another entry is committed at its index, or a later leader's entry is
+//! committed before it. No log can contain both.
 
 use autoradio_watched::{News, Watched};
 use tokio::sync::watch;
@@ -16,22 +18,22 @@ struct Written {
     is_lost: Option<bool>,
 }
 
-/// The last such entry, and what is known of it. Clones are one.
+/// The last proposed entry and whether it is known to be lost. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastProposal(watch::Sender<Written>);
 
 impl LastProposal {
-    /// It is about to be written.
+    /// Starts tracking an entry that this node is appending.
     pub(crate) fn write(&self, entry: LogId) {
         self.0.send_replace(Written { entry: Some(entry), is_lost: None });
     }
 
-    /// Which it is.
+    /// The id of the tracked entry.
     pub(crate) fn entry(&self) -> Option<LogId> {
         self.0.look(|written| written.entry)
     }
 
-    /// An entry is committed, which is this one or another.
+    /// Must be called for every committed entry, to decide the tracked entry's outcome.
     pub(crate) fn committed(&self, id: LogId) {
         let decide = |written: &Written| match written.entry {
             Some(entry) if written.is_lost.is_none() => {
@@ -48,9 +50,9 @@ impl LastProposal {
         });
     }
 
-    /// Waits until it is known; whether `entry` is lost for good.
+    /// Waits until the outcome is known, and returns whether `entry` is definitely lost.
     pub(crate) async fn is_lost(&self, entry: LogId) -> bool {
-        // This holds the sender: the channel is never closed.
+        // `self` holds the sender, so the channel cannot close.
         let known = self.0.subscribe().until(|w| w.entry != Some(entry) || w.is_lost.is_some()).await;
         known.is_ok_and(|w| w.entry == Some(entry) && w.is_lost == Some(true))
     }
@@ -66,7 +68,7 @@ mod tests {
         LogId::new(CommittedLeaderId::new(term, 1), index)
     }
 
-    /// What came of entry 7 of term 2 when these were committed.
+    /// Whether entry 7 of term 2 is lost after these entries are committed. `None` if that is still unknown.
     async fn fate(committed: &[LogId]) -> Option<bool> {
         let fate = LastProposal::default();
         fate.write(id(2, 7));
@@ -78,17 +80,19 @@ mod tests {
         known
     }
 
-    /// It was proposed again when another leader had replaced it here, and carried out twice when that one died as well.
+    /// Retrying an entry that was only overwritten locally could apply it twice, if the new leader dies too.
     #[tokio::test]
     async fn an_entry_is_lost_when_no_log_can_have_it_any_more() {
         assert_eq!(fate(&[id(1, 5), id(2, 6)]).await, None);
         assert_eq!(fate(&[id(2, 6), id(2, 7)]).await, Some(false));
-        assert_eq!(fate(&[id(3, 6)]).await, Some(true), "a later leader's before it");
-        assert_eq!(fate(&[id(1, 6), id(1, 7), id(3, 8)]).await, Some(true), "an earlier leader's in its place");
-        assert_eq!(fate(&[id(3, 9)]).await, None, "a snapshot came between");
+        assert_eq!(fate(&[id(3, 6)]).await, Some(true), "a later leader's entry precedes it");
+        assert_eq!(fate(&[id(1, 6), id(1, 7), id(3, 8)]).await, Some(true), "an earlier leader's entry has its index");
+        assert_eq!(fate(&[id(3, 9)]).await, None, "a snapshot skipped its index");
         let fate = LastProposal::default();
         fate.write(id(2, 7));
         fate.write(id(4, 9));
-        assert!(!fate.is_lost(id(2, 7)).await, "nothing more is known of it");
+        assert!(!fate.is_lost(id(2, 7)).await, "the entry is no longer tracked");
     }
 }
+
+//~ Written>State written>state write>track committed#0>on_commit is_after_all>is_inconclusive fate#0>outcome_after fate#1>proposal fate#11>proposal an_entry_is_lost_when_no_log_can_have_it_any_more>entry_is_lost_once_a_conflicting_entry_commits

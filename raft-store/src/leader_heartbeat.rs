@@ -1,8 +1,9 @@
-//! That a leader lives, told to all nodes several times in a lease.
+//! The leader's heartbeats, which it sends to every node several times per lease.
 //!
-//! openraft's heartbeats go behind the entries that are on their way to a node, and through its consensus, which waits for its
-//! disk: a large value, a snapshot or a slow disk made followers miss a leader that was well. A pulse goes past all that, and
-//! is answered from memory. openraft's own heartbeat is sent only to who has something to learn from it.
+//! openraft's own heartbeats queue behind the entries in flight, and pass through the follower's Raft task, which waits
+//! for its disk. A large value, a snapshot or a slow disk would make followers time out on a healthy leader. These
+//! heartbeats bypass all that and are answered from memory. openraft's heartbeat is triggered only when a node is
+//! behind.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,47 +21,50 @@ use crate::{
     votes::ballot,
 };
 
-/// Pulses in flight to one node. At the default interval they span the longest round trip several times.
+/// The limit on heartbeats in flight to one node. At the default interval, they span the longest round trip several
+/// times.
 const IN_FLIGHT_MAX: usize = 64;
 
-/// A node gets at least this many pulses within its own election timeout, whatever interval the leader is configured with.
+/// A node gets at least this many heartbeats within its own election timeout, whatever the leader's configured
+/// interval.
 const PULSES_PER_TIMEOUT: u32 = 5;
 
-/// What a leader says.
+/// A heartbeat request.
 #[derive(Debug, Serialize, Deserialize)]
 struct Pulse {
     leader: NodeId,
     term: u64,
-    /// What it had applied when it said so before: whoever follows has heard of that.
+    /// The leader's applied index at its previous heartbeat. A follower that keeps up has applied this much.
     applied: LogIndex,
 }
 
-/// What it is told.
+/// The response to a heartbeat.
 #[derive(Debug, Serialize, Deserialize)]
 struct Heard {
-    /// Whether the node promises not to vote for others for the time of a lease.
+    /// Whether the node promises not to vote for another candidate for the duration of a lease.
     promises: bool,
-    /// Whether it follows this leader, and has all that the pulse speaks of.
+    /// Whether the node follows this leader and has reached the heartbeat's applied index.
     follows: bool,
 }
 
-/// Reads a response: [`Heard`], then the node's configured election timeout, which earlier releases neither send nor read.
+/// Decodes a [`HeartbeatResponse`], followed by the node's configured election timeout. Earlier releases neither send
+/// nor read the timeout.
 fn read_response(response: &[u8]) -> Option<(Heard, Duration)> {
     let earlier = |_| network::decode(response).map(|heard| (heard, Options::ELECTION.0));
     network::decode(response).or_else(earlier).ok()
 }
 
-/// The pulses to one node.
+/// The heartbeat state for one node.
 #[derive(Default)]
 struct Recipient {
-    /// Each ends with the node's election timeout, if it responded.
+    /// Each task returns the node's election timeout, if the node responded.
     in_flight: JoinSet<Option<Duration>>,
     election_timeout: Duration,
     ticks_since_pulse: u32,
 }
 
 impl Recipient {
-    /// Counts a tick, and returns whether a pulse is due.
+    /// Counts a tick, and returns whether a heartbeat is due.
     fn tick(&mut self, tick: Duration, interval: Duration) -> bool {
         while let Some(ended) = self.in_flight.try_join_next() {
             self.election_timeout = ended.ok().flatten().unwrap_or_default();
@@ -81,7 +85,7 @@ fn tick_for(interval: Duration) -> Duration {
 }
 
 impl Consensus {
-    /// Answers a leader's pulse.
+    /// Handles a heartbeat from a leader.
     pub(crate) fn pulsed(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let Pulse { leader, term, applied } = read(payload)?;
         let promises = self.quorum.hear((term, leader));
@@ -90,7 +94,7 @@ impl Consensus {
         network::encode(&(Heard { promises, follows }, self.quorum.timeouts.configured().0)).map_err(stopped)
     }
 
-    /// Tells all nodes that this one lives, while it leads and can write, until the consensus stops.
+    /// Sends heartbeats to all nodes while this node is the leader and its disk works. Runs until the consensus stops.
     pub(crate) async fn pulse(self, every: Duration) {
         let mut tick = tokio::time::interval(tick_for(every));
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -99,14 +103,14 @@ impl Consensus {
         while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
             let status = self.with_status(RaftStatus::clone);
             let is_voted_out = !status.voters.contains(&status.node_id) && status.applied_index >= status.members_index;
-            // One that is heard and hears nobody would be followed for ever, and could commit nothing: it only asks now and then
-            // whether it is answered again, and leaves the others time for an election between.
+            // A leader that can send but not receive would keep its followers forever and commit nothing. So it only
+            // probes occasionally, which leaves the others time for an election in between.
             let is_unheard = status.role == Role::Leader && !self.quorum.hears_leader(&status);
             self.quorum.set_unheard(is_unheard);
             let waits = is_unheard && self.quorum.now().since(tried) < self.quorum.unheard_max(&status);
-            // Without a pulse the others elect another.
+            // Withholding heartbeats makes the other nodes elect a new leader.
             let Some(term) = self.leading(&status).filter(|_| !(self.waits.hangs() || is_voted_out || waits)) else {
-                // The next pulse is due at once.
+                // When heartbeats resume, the first one is due at once.
                 recipients.values_mut().for_each(|recipient| recipient.election_timeout = Duration::ZERO);
                 continue;
             };
@@ -123,8 +127,8 @@ impl Consensus {
         }
     }
 
-    /// The term that this node leads, or was elected for: that it leads it has to write down first, and on a slow disk the others
-    /// would miss a leader meanwhile, and elect another.
+    /// The term that this node leads or has just won. Heartbeats must start before the victory is persisted. Otherwise,
+    /// on a slow disk, the other nodes would time out and elect another leader.
     pub(crate) fn leading(&self, status: &RaftStatus) -> Option<u64> {
         if status.role == Role::Leader {
             return Some(status.term);
@@ -136,13 +140,13 @@ impl Consensus {
         (stands && status.is_majority(&voters)).then_some(term)
     }
 
-    /// Sends one pulse, and returns the node's election timeout if it responds.
+    /// Sends one heartbeat, and returns the node's election timeout if it responds.
     async fn tell(self, node: NodeId, addr: String, pulse: Pulse) -> Option<Duration> {
         let (asked, timeouts) = (self.quorum.now(), &self.quorum.timeouts);
         let payload = network::encode(&pulse).ok()?;
         let limit = timeouts.to(node, timeouts.configured().0, RPC_ROUND_TRIPS);
         let call = self.transport.call(node, addr, RpcKind::Pulse, payload, limit);
-        // Who does not answer is missed by what is not heard of it.
+        // Errors need no handling: the node's last acknowledgement simply gets older.
         let answer = self.closing.run_until_cancelled(call).await?.ok()?;
         let (Heard { promises, follows }, election_timeout) = read_response(&answer)?;
         if promises {
@@ -151,7 +155,7 @@ impl Consensus {
             self.quorum.refused(node);
         }
         if !(promises && follows) {
-            // It learns by an append who leads and what is committed; or this node learns of a later term.
+            // An append tells the node the current leader and commit index, or tells this node about a later term.
             drop(self.raft.trigger().heartbeat().await);
         }
         Some(election_timeout)
@@ -184,3 +188,5 @@ mod tests {
         assert_eq!(pulses_in_ten_intervals(1_000, 500), 100);
     }
 }
+
+//~ PULSES_PER_TIMEOUT>HEARTBEATS_PER_TIMEOUT Pulse>Heartbeat Heard>HeartbeatResponse heard>reply ticks_since_pulse>ticks_since_heartbeat pulsed>handle_heartbeat pulse#0>run_heartbeats pulse#1>request pulse#3>request tell>send_heartbeat leading>leader_term asked>sent_at is_unheard>is_isolated stands>is_candidate every>period a_node_with_a_shorter_timeout_gets_more_pulses_than_configured>node_with_shorter_timeout_gets_more_heartbeats pulses_in_ten_intervals>heartbeats_in_ten_intervals

@@ -1,4 +1,4 @@
-//! Who leads, and what a leader may say by its own word.
+//! Leadership queries, and responses that the leader gives without going through the log.
 
 use std::time::Duration;
 
@@ -8,28 +8,30 @@ use tokio::sync::watch;
 use crate::{Consensus, ConsensusError, Role};
 
 impl Consensus {
-    /// Whether this node leads, can write, and was answered by a majority of late: enough to begin something that the log decides. Who
-    /// speaks for the cluster by its own word needs [`Consensus::vouch`].
+    /// Whether this node is the leader, has a working disk, and was recently acknowledged by a majority. That is enough
+    /// to start work that goes through the log. Use [`Consensus::vouch`] for responses that bypass the log.
     #[must_use]
     pub fn leads(&self) -> bool {
         let is_heard = self.with_status(|status| status.role == Role::Leader && self.quorum.hears_leader(status));
         is_heard && !self.waits.hangs()
     }
 
-    /// Whether this node leads at this very moment: a majority has promised to vote for nobody else yet.
+    /// Whether this node holds the leader lease: a majority has promised not to vote for another node yet.
     #[must_use]
     pub fn is_sure(&self) -> bool {
         self.with_status(|status| self.quorum.is_sure(status))
     }
 
-    /// Makes an answer that only the leader may give, of what it alone knows (a lease's time, say). It is given where this node
-    /// led when it was made, also if the process was stopped a moment before: where nobody has answered of late, a majority is
-    /// asked first; and where that is not enough to be sure, again afterwards.
+    /// Computes a response from state that only the leader has, such as the remaining time of an etcd lease.
+    ///
+    /// The result is returned only if this node was the leader while `answer` ran, even if the process was paused.
+    /// Without a valid leader lease, leadership is confirmed with a majority before `answer` runs, and again afterwards
+    /// if necessary.
     ///
     /// # Errors
     /// `NotLeader`, `NoQuorum`, `Timeout`.
     pub async fn vouch<T>(&self, limit: Duration, answer: impl FnOnce() -> T) -> Result<T, ConsensusError> {
-        // Who was elected just now may not have applied all that was acknowledged before.
+        // A newly elected leader may not have applied all previously acknowledged entries yet.
         let has_all = self.with_status(|status| status.applied_term == status.term);
         if !(has_all && self.is_sure()) {
             let index = self.read_index(limit).await?;
@@ -40,26 +42,28 @@ impl Consensus {
         if !self.is_sure() {
             self.read_index(limit).await?;
         }
-        // What a majority says of a later leadership holds for nothing before it.
+        // Confirmation of a later term does not prove that this node was the leader when `answer` ran.
         if self.last_vote() == led { Ok(answer) } else { Err(ConsensusError::NoQuorum) }
     }
 
-    /// The time by which this node counts what it vouches for, in milliseconds: it runs on while the process is stopped and
-    /// while the machine sleeps.
+    /// The time on the lease clock, in milliseconds. That clock keeps running while the process is stopped or the
+    /// machine is suspended.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.quorum.now().as_millis()
     }
 
-    /// The leader that this node knows of, the term, and why the consensus stopped, if it did.
+    /// Returns the known leader, the current term, and the fatal error if the consensus has stopped.
     #[must_use]
     pub fn leadership(&self) -> (Option<NodeId>, u64, Option<String>) {
         self.with_status(|status| (status.leader, status.term, status.fatal.clone()))
     }
 
-    /// The leader, as it changes; nobody where none is heard.
+    /// Subscribes to leader changes. The value is `None` while no leader is reachable.
     #[must_use]
     pub fn watch_leader(&self) -> watch::Receiver<Option<NodeId>> {
         self.leader.clone()
     }
 }
+
+//~ is_sure>has_leader_lease is_heard>has_quorum has_all>is_caught_up led>vote_before

@@ -1,4 +1,9 @@
-//! Consensus: openraft over sled, wrapped whole. No openraft type leaves this crate.
+//! Raft consensus and durable storage for autoradio's replicated state, built on openraft and sled. No openraft type
+//! appears in the public API.
+//!
+//! Start with [`Consensus`], which opens a node's store, proposes commands and reads the state. [`Options`] configures
+//! it, and [`RaftStatus`] describes it. The caller supplies a [`Transport`] for RPCs between nodes and an [`Observer`]
+//! for applied entries. The state machine itself is in the `autoradio-machine` crate.
 
 mod addresses;
 mod applied;

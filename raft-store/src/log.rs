@@ -1,8 +1,8 @@
-//! The log, vote and marks as cells of a [`Disk`].
+//! The Raft log and its metadata (marks), stored as cells of a [`Disk`].
 //!
-//! Entries are cut into pieces, which keeps sled from putting most of them into files of their own. An entry with file content is
-//! one cell with a longer key, which stays out of sled. Each record has a
-//! checksum of ours, and a witness beside the disk tells whether it gives all that was durable once.
+//! Entries are split into chunks, so that sled stores few of them in separate blob files. An entry with file content is
+//! a single cell with a longer key, and its value stays out of sled. Each record has its own checksum. A [`Watermark`]
+//! outside the disk reveals whether the disk has lost durable data.
 
 mod check;
 mod first_release;
@@ -40,49 +40,50 @@ use crate::{
 use record::{decode, encode};
 
 const PIECE_BYTES: usize = 100 * 1024;
-/// What one message to a follower carries (or one entry, if that has more): little enough that one which is lost costs little.
+/// The most bytes in one append to a follower, unless a single entry is larger. It is small so that a lost message is
+/// cheap to resend.
 const READ_BYTES_MAX: usize = 512 * 1024;
 
 const VOTE: &str = "vote";
 const COMMITTED: &str = "committed";
 const PURGED: &str = "purged";
 
-/// Log, vote and marks. Clones are one.
+/// openraft's log storage. Clones share the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     disk: Arc<dyn Disk>,
-    /// Told of what became durable, on the thread that makes it so.
+    /// Updated on the flusher thread after each sync.
     witness: Option<Arc<Mutex<Watermark>>>,
     node_id: NodeId,
-    /// Whether this node leads, as its vote says: what is appended then is its own.
+    /// Whether the saved vote makes this node the leader. If so, appended entries are its own.
     leads: Arc<AtomicBool>,
     unsynced: UnsyncedAppends,
-    /// Who waits for the disk: where it hangs, this node cannot lead, whatever it was doing.
+    /// Pending disk operations of any kind. A node whose disk is stalled cannot lead.
     waits: DiskWaits,
     fate: LastProposal,
     end: End,
-    /// Whom the vote is for that became durable last.
+    /// The ballot of the last durable vote.
     kept_vote: Arc<Mutex<Option<Ballot>>>,
     first_release: Arc<Mutex<Option<first_release::Boundary>>>,
     /// The applied state, for its feature level.
     applied: Arc<Mutex<Option<SharedMachine>>>,
 }
 
-/// The last entry of the log, also after that was closed. Clones are one.
+/// The id of the last log entry. It stays readable after the log is closed. Clones share the same value.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct End(Arc<Mutex<Option<LogId>>>);
 
 impl End {
     pub(crate) fn get(&self) -> Option<LogId> {
-        *self.0.lock().expect("nothing panics while it holds the end")
+        *self.0.lock().expect("the log end lock is not poisoned")
     }
 
     fn set(&self, last: Option<LogId>) {
-        *self.0.lock().expect("nothing panics while it holds the end") = last;
+        *self.0.lock().expect("the log end lock is not poisoned") = last;
     }
 }
 
-const UNPOISONED: &str = "nothing panics while it holds the witness, or the vote";
+const UNPOISONED: &str = "the log's locks are not poisoned";
 
 impl LogStore {
     pub(crate) fn new(disk: Arc<dyn Disk>, witness: Option<Watermark>, node_id: NodeId) -> Self {
@@ -104,22 +105,21 @@ impl LogStore {
         }
     }
 
-    /// Where the log ends, as it changes.
+    /// A handle that follows the end of the log.
     pub(crate) fn end(&self) -> End {
         self.end.clone()
     }
 
-    /// What this node appended as leader, and is not on its disk yet.
+    /// The entries that this node appended as leader and has not synced yet.
     pub(crate) fn unsynced(&self) -> UnsyncedAppends {
         self.unsynced.clone()
     }
 
-    /// Who waits for the disk.
     pub(crate) fn waits(&self) -> DiskWaits {
         self.waits.clone()
     }
 
-    /// What became of the command that this node wrote last as leader.
+    /// The outcome of the last entry that this node proposed as leader.
     pub(crate) fn fate(&self) -> LastProposal {
         self.fate.clone()
     }
@@ -128,14 +128,14 @@ impl LogStore {
         *self.kept_vote.lock().expect(UNPOISONED)
     }
 
-    /// Whom this node voted for last, or followed; `None` where it never did either.
+    /// The ballot that this node last voted for or followed. `None` for a new node.
     pub(crate) fn voted(&self) -> io::Result<Option<Ballot>> {
         let vote = self.mark::<Vote>(VOTE)?;
         let is_new = vote.is_none() && self.last()?.is_none() && self.purged()?.is_none();
         Ok((!is_new).then(|| vote.as_ref().map(ballot).unwrap_or_default()))
     }
 
-    /// The last entry that was purged, from which a snapshot must take over.
+    /// The last purged entry. A snapshot must reach at least this far.
     pub(crate) fn purged(&self) -> io::Result<Option<LogId>> {
         self.mark(PURGED)
     }
@@ -148,7 +148,7 @@ impl LogStore {
         self.disk.write(Tree::Marks, vec![(name.into(), Some(encode(name.as_bytes(), value)?))])
     }
 
-    /// Waits until everything written before is durable, and noted.
+    /// Waits until all earlier writes are durable and `update` has been applied to the watermark.
     async fn synced(&self, note: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         let (witness, wait) = (self.witness.clone(), self.waits.begin());
@@ -158,7 +158,7 @@ impl LogStore {
                 Some(witness) => note(&mut witness.lock().expect(UNPOISONED)),
                 None => Ok(()),
             });
-            // Who does not wait any more needs no answer.
+            // Sending fails only if the caller was cancelled.
             drop(sender.send(noted));
         }));
         receiver.await.map_err(|_| io::Error::other("the log was closed"))?
@@ -175,7 +175,8 @@ impl LogStore {
         self.synced(|_| Ok(())).await
     }
 
-    /// Tells `done` when everything written before is durable, and notes it then: nobody waits for that.
+    /// Calls `done` when all earlier writes are durable. The watermark is updated afterwards, so that it adds no
+    /// latency.
     fn sync_before_noting(
         &self,
         note: impl FnOnce(&mut Watermark) -> io::Result<()> + Send + 'static,
@@ -199,12 +200,13 @@ impl LogStore {
         *self.applied.lock().expect(UNPOISONED) = Some(machine);
     }
 
-    /// Release `5b3473c` cannot open a folder with entry files, and a node may go back to it until the level has risen.
+    /// Release `5b3473c` cannot open a folder with entry files, and a node may be downgraded to it until the feature
+    /// level is raised.
     fn may_use_entry_files(&self) -> bool {
         self.applied.lock().expect(UNPOISONED).as_ref().is_some_and(|it| it.look(Machine::level) >= Level::THIRD)
     }
 
-    /// Writes entries; the first and the last of them.
+    /// Writes entries and returns the ids of the first and the last.
     fn write_entries(&self, entries: impl IntoIterator<Item = Entry>) -> io::Result<Option<(LogId, LogId)>> {
         self.finalize_first_release()?;
         let (mut cells, mut ends) = (Vec::new(), None);
@@ -227,7 +229,7 @@ impl LogStore {
         Ok(ends)
     }
 
-    /// Removes the cells from `start` on, those from `end` on left out; somebody waits for it.
+    /// Removes the cells with keys in `start..end`, and reports progress to `wait`.
     fn remove(&self, start: &[u8], end: &[u8], wait: &Wait) -> io::Result<()> {
         let mut cells = Vec::new();
         self.disk.scan_keys(Tree::Log, start, end, &mut |key| {
@@ -237,8 +239,9 @@ impl LogStore {
         self.disk.write(Tree::Log, cells)
     }
 
-    /// Reads from `start` on: at once where that is in memory, else where a disk that is slow or hangs holds nobody up. Old
-    /// entries are wanted by followers that lag, and removed after each snapshot.
+    /// Runs a job that reads the log from `start` on. It runs inline if that part is in memory, and otherwise on a
+    /// blocking thread so that a slow disk stalls no other task. Old entries are read for lagging followers and for the
+    /// purge after each snapshot.
     async fn reading<T: Send + 'static>(
         &self,
         start: &[u8],
@@ -252,7 +255,7 @@ impl LogStore {
         tokio::task::spawn_blocking(move || job(&log, &wait)).await.map_err(io::Error::other)?
     }
 
-    /// The entries of a range; the first of them only, where they have more than `most` bytes.
+    /// Reads the entries in `range`. Stops at the first entry boundary after `max_bytes`.
     fn read_entries(&self, range: impl RangeBounds<u64>, most: usize) -> io::Result<Vec<Entry>> {
         let (start, end) = ends(&range);
         if start >= end {
@@ -261,7 +264,7 @@ impl LogStore {
         let (mut entries, mut read) = (Vec::new(), 0usize);
         let (mut name, mut bytes): ([u8; 8], Vec<u8>) = ([0; 8], Vec::new());
         self.disk.scan(Tree::Log, &key(start, 0), &key(end, 0), &mut |found, piece| {
-            // The first piece of an entry ends the one before.
+            // The first chunk of an entry completes the previous entry.
             if found.ends_with(&[0, 0]) && !bytes.is_empty() {
                 entries.push(decode(&name, &bytes)?);
                 bytes.clear();
@@ -270,7 +273,7 @@ impl LogStore {
                 }
             }
             if bytes.is_empty() {
-                name = *found.first_chunk().ok_or_else(|| invalid("a key of the log is too short"))?;
+                name = *found.first_chunk().ok_or_else(|| invalid("a log key is too short"))?;
             }
             read = read.saturating_add(piece.len());
             bytes.extend_from_slice(piece);
@@ -285,12 +288,12 @@ impl LogStore {
 
     fn last(&self) -> io::Result<Option<LogId>> {
         let Some(found) = self.disk.last_key(Tree::Log)? else { return Ok(None) };
-        let (index, _) = found.split_first_chunk::<8>().ok_or_else(|| invalid("a key of the log is too short"))?;
+        let (index, _) = found.split_first_chunk::<8>().ok_or_else(|| invalid("a log key is too short"))?;
         Ok(self.read_entries(u64::from_be_bytes(*index).., usize::MAX)?.last().map(|entry| entry.log_id))
     }
 }
 
-/// The first index of a range, and the first after it.
+/// Converts a range to half-open bounds.
 fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(index) => *index,
@@ -312,7 +315,7 @@ fn key(index: u64, piece: u16) -> [u8; 10] {
     key
 }
 
-/// It ends in zeros, so it reads as the first piece of its entry, also in earlier releases.
+/// The key of an entry with file content. It ends in zeros, so every release reads it as the entry's first chunk.
 fn content_key(index: u64) -> Vec<u8> {
     let mut key = index.to_be_bytes().to_vec();
     key.resize(CONTENT_KEY_BYTES, 0);
@@ -355,7 +358,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
         let last_purged_log_id = self.purged().map_err(reading)?;
-        // The mark is made durable before the entries go: after a crash between the two, older ones are still there.
+        // The purge mark is synced before the entries are removed. After a crash in between, older entries still exist.
         let last_log_id = self.last().map_err(reading)?.max(last_purged_log_id);
         self.end.set(last_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
@@ -365,14 +368,14 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    /// That one was elected changes nothing in a vote that is durable: `read_vote` leaves it out. So an election costs its leader and its
-    /// voters a sync less each, one after the other.
+    /// Skips the write if only the `committed` flag changed, because `read_vote` clears that flag anyway. This saves
+    /// two sequential syncs per election: one on the leader and one on its voters.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         self.leads.store(false, Ordering::Release);
         let (vote, whose) = (*vote, Some(ballot(vote)));
         if self.kept_vote() != whose {
             self.set_mark(VOTE, &vote).map_err(writing)?;
-            // Everything appended before is durable then too.
+            // This sync also makes all earlier appends durable.
             self.synced(move |witness| witness.note(Some(vote), None)).await.map_err(writing)?;
             *self.kept_vote.lock().expect(UNPOISONED) = whose;
         }
@@ -381,16 +384,18 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    /// The vote as it binds this node, without what came of it: nobody leads on after a restart. openraft would resume
-    /// a leadership at once, with whatever `committed` mark had reached the disk, and serve reads from before writes
-    /// that it had acknowledged (found by the simulation); or write other entries where followers have some that its
-    /// own disk had not got. A new term shows what is committed.
+    /// Returns the vote with its `committed` flag cleared, so that a restarted leader must win a new election.
+    ///
+    /// Otherwise openraft would resume leadership at once, with a commit mark that may be stale, and serve reads that
+    /// miss acknowledged writes. It could also append different entries at indexes that followers have but its own disk
+    /// lost. A new term establishes what is committed.
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let vote: Option<Vote> = self.mark(VOTE).map_err(reading)?;
         Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
-    /// Where a restart resumes (openraft #1511). Only a change of configuration syncs it, by [`LogStore::sync_committed`].
+    /// Saves the entry up to which a restart applies the log (openraft #1511). Only a configuration change syncs it,
+    /// through [`LogStore::sync_committed`].
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         match committed {
             Some(id) => self.set_mark(COMMITTED, &id).map_err(writing),
@@ -423,7 +428,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if let Some(entry) = proposed {
             self.fate.write(entry);
         }
-        // The followers write them meanwhile.
+        // Report the leader's append as complete at once, so that followers write in parallel. See `UnsyncedAppends`.
         let unsynced = self.unsynced();
         unsynced.begin(first.index);
         self.sync_before_noting(note, move |result| unsynced.end(first.index, result));
@@ -432,9 +437,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
-        // First: the witness must not speak of entries that are about to go.
+        // Reset the watermark first, because it must never point to a removed entry.
         self.synced(Watermark::forget_entries).await.map_err(writing)?;
-        // What comes before them is looked at, too, and may have to be read.
+        // Finding the new last entry may need a disk read before `from`, hence the empty start key.
         let removed = self.reading(&[], move |log, wait| {
             log.remove(&key(from.index, 0), &key(u64::MAX, u16::MAX), wait)?;
             Ok(log.last()?.max(log.purged()?))
@@ -443,11 +448,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.synced(|_| Ok(())).await.map_err(writing)
     }
 
-    /// The mark first: entries that are gone without it would look like a damaged log.
+    /// Syncs the purge mark first. Entries that are missing without the mark would look like corruption.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         self.set_mark(PURGED, &upto).map_err(writing)?;
         self.synced(|_| Ok(())).await.map_err(writing)?;
-        // A snapshot may have brought more than the log had.
+        // An installed snapshot may be ahead of the log.
         self.end.set(self.end.get().max(Some(upto)));
         let end = key(upto.index.saturating_add(1), 0);
         self.reading(&[], move |log, wait| log.remove(&[], &end, wait)).await.map_err(writing)
@@ -456,3 +461,5 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
 #[cfg(test)]
 mod tests;
+
+//~ PIECE_BYTES>CHUNK_BYTES piece>chunk End>LogEnd witness>watermark fate>last_proposal kept_vote>durable_ballot voted>last_ballot note>update noted>updated synced>sync_and_update sync_before_noting>sync_then_update reading#0>run_read reading#1>read_error writing>write_error most>max_bytes whose>new_ballot ends#6>half_open leads>is_leader

@@ -1,4 +1,4 @@
-//! Who votes and who learns, changed on the leader.
+//! Changes the voters and learners of the cluster. Only the leader can do this.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Consensus {
-    /// On the leader: adds a learner (not blocking on its catching up), or changes a node's address.
+    /// On the leader: adds a learner without waiting for it to catch up, or changes the address of an existing node.
     ///
     /// # Errors
     /// [`ConsensusError`].
@@ -37,7 +37,7 @@ impl Consensus {
         })
     }
 
-    /// On the leader: makes exactly these the voters; voters that are left out are removed whole.
+    /// On the leader: replaces the set of voters. Former voters leave the cluster and do not become learners.
     ///
     /// # Errors
     /// [`ConsensusError`].

@@ -1,4 +1,4 @@
-//! Cells that were written and are not in the database yet: what is read goes through here first.
+//! The memtable: cells that were written but not yet checkpointed. Reads consult it before the database.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,51 +10,52 @@ use bytes::Bytes;
 
 use crate::disk::{Cell, Tree};
 
-/// A cell, and the frame of the journal that has it.
+/// A cell's value, and the number of the journal frame that contains it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Recently {
     frame: u64,
-    /// `None`: it is removed.
+    /// `None` is a tombstone.
     value: Option<Bytes>,
 }
 
 type Cells = BTreeMap<Vec<u8>, Recently>;
 
-/// A cell as it goes into the database.
+/// A key with its value, or with `None` if the cell was removed.
 pub(crate) type Carried = (Vec<u8>, Option<Bytes>);
 
-/// All that was written of late, as it was at one moment.
+/// A point-in-time copy of the memtable's cells.
 #[derive(Debug)]
 pub(crate) struct Picture {
     pub(crate) log: Vec<Carried>,
     pub(crate) marks: Vec<Carried>,
 }
 
-/// The cells of both trees, and what waits to become a frame.
+/// The recent cells of both trees, and the body of the next journal frame.
 #[derive(Debug)]
 pub(crate) struct Memtable {
     log: Cells,
     marks: Cells,
     /// The number of the next frame.
     next: u64,
-    /// What is to be in it.
+    /// The encoded writes for the next frame.
     body: Vec<u8>,
-    /// The database's log ends here, or before.
+    /// An upper bound on the log keys in the database.
     carried_end: Option<Vec<u8>>,
 }
 
 impl Memtable {
-    /// Nothing; the journal's last frame had this number, and the database's log this last key.
+    /// Creates an empty memtable. `last` is the journal's last frame number, and `database_end` is the database's last
+    /// log key.
     pub(crate) fn after(last: u64, carried_end: Option<Vec<u8>>) -> Self {
         Self { log: Cells::new(), marks: Cells::new(), next: last + 1, body: Vec::new(), carried_end }
     }
 
-    /// Whether the database has no cells of the log from `start` on: what is new need not be looked for there.
+    /// Whether all log cells from `start` on are in the memtable, so that a read can skip the database.
     pub(crate) fn has_all_from(&self, start: &[u8]) -> bool {
         self.carried_end.as_deref().is_none_or(|end| start > end)
     }
 
-    /// The database is about to get these cells of the log.
+    /// Must be called before these log cells are written to the database.
     pub(crate) fn carry(&mut self, cells: &[Carried]) {
         let last = cells.iter().rev().find(|(_, value)| value.is_some()).map(|(key, _)| key);
         if last > self.carried_end.as_ref() {
@@ -79,10 +80,10 @@ impl Memtable {
         }
     }
 
-    /// Changes cells; they are part of the next frame.
+    /// Writes cells and adds them to the next frame.
     ///
     /// # Errors
-    /// Where they cannot be written down, which nothing can be done about.
+    /// The cells cannot be encoded, which is fatal.
     pub(crate) fn write(&mut self, tree: Tree, cells: Vec<Cell>) -> io::Result<()> {
         if cells.is_empty() {
             return Ok(());
@@ -93,7 +94,8 @@ impl Memtable {
         Ok(())
     }
 
-    /// The next frame's number and body, which it is the caller's to write; `None` where nothing waits.
+    /// Takes the next frame's number and body, which the caller must write to the journal. `None` if nothing was
+    /// written.
     pub(crate) fn take(&mut self) -> Option<(u64, Vec<u8>)> {
         let body = std::mem::take(&mut self.body);
         if body.is_empty() {
@@ -103,10 +105,10 @@ impl Memtable {
         Some((self.next - 1, body))
     }
 
-    /// What a frame of the journal has.
+    /// Applies a frame that was recovered from the journal.
     ///
     /// # Errors
-    /// `InvalidData` where it cannot be read.
+    /// `InvalidData` if the frame cannot be decoded.
     pub(crate) fn replay(&mut self, frame: u64, mut body: &[u8]) -> io::Result<()> {
         while !body.is_empty() {
             let ((tree, cells), rest) = postcard::take_from_bytes::<(Tree, Vec<Cell>)>(body)
@@ -117,30 +119,30 @@ impl Memtable {
         Ok(())
     }
 
-    /// A cell, where it was written of late: `Some(None)` where it was removed.
+    /// Looks up a cell. `Some(None)` means that it was removed, and `None` that the database must be consulted.
     pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> Option<Option<Bytes>> {
         self.cells(tree).get(key).map(|recently| recently.value.clone())
     }
 
-    /// The cells from `start` on, those from `end` on left out.
+    /// The cells with keys in `start..end`, including tombstones.
     pub(crate) fn range(&self, tree: Tree, start: &[u8], end: &[u8]) -> Vec<Carried> {
         let range = (Bound::Included(start), Bound::Excluded(end));
         let cells = self.cells(tree).range::<[u8], _>(range);
         cells.map(|(key, recently)| (key.clone(), recently.value.clone())).collect()
     }
 
-    /// The last cell's key that was not removed.
+    /// The greatest key that is not a tombstone.
     pub(crate) fn last_key(&self, tree: Tree) -> Option<Vec<u8>> {
         self.cells(tree).iter().rev().find(|(_, recently)| recently.value.is_some()).map(|(key, _)| key.clone())
     }
 
-    /// The keys of cells that were removed.
+    /// The keys of all tombstones.
     pub(crate) fn removed(&self, tree: Tree) -> BTreeSet<Vec<u8>> {
         let removed = self.cells(tree).iter().filter(|(_, recently)| recently.value.is_none());
         removed.map(|(key, _)| key.clone()).collect()
     }
 
-    /// All cells as they are now.
+    /// Copies all cells for a checkpoint.
     pub(crate) fn picture(&self) -> Picture {
         let all = |tree| {
             let cells = self.cells(tree).iter();
@@ -149,7 +151,7 @@ impl Memtable {
         Picture { log: all(Tree::Log), marks: all(Tree::Marks) }
     }
 
-    /// Forgets them: the database has them.
+    /// Drops the cells of all frames up to `upto`, after they have been checkpointed.
     pub(crate) fn forget(&mut self, upto: u64) {
         self.log.retain(|_, recently| recently.frame > upto);
         self.marks.retain(|_, recently| recently.frame > upto);
@@ -221,3 +223,5 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 }
+
+//~ Recently>Slot recently>slot Carried>SharedCell Picture>MemtableSnapshot picture>snapshot carried_end>database_end carry>begin_checkpoint forget>evict_through take>take_frame after>new recent>memtable what_is_read_is_what_was_written_last>reads_return_the_latest_write what_the_database_got_is_forgotten_and_what_came_since_is_not>checkpoint_evicts_only_older_cells a_frame_read_again_makes_the_same_cells_and_a_broken_one_says_so>replay_restores_cells_and_rejects_truncated_frames

@@ -29,31 +29,32 @@ use crate::{
     votes::{Votes, ballot},
 };
 
-/// The format of payloads between nodes.
+/// The format version of RPC payloads.
 const FORMAT: u8 = 1;
-/// How long a node that could not be reached is left alone.
+/// The delay before retrying an unreachable node.
 const BACKOFF: Duration = Duration::from_millis(200);
-/// How long an answer may take that needs no more than a slow disk's sync. What was not answered then is sent again, and is there
-/// already.
+/// The base timeout of an RPC that needs at most one sync on a slow disk. A timeout is cheap, because the retry finds
+/// the entries already stored.
 const ANSWER_LIMIT: Duration = Duration::from_millis(500);
-/// How long a voter may take to write his vote to a disk: two syncs of one that just does not hang, the first for what was there
-/// before it, and some more.
+/// The timeout of a vote request. It allows two syncs on a disk that is almost stalled (earlier writes, then the vote),
+/// plus a margin.
 pub(crate) const VOTE_LIMIT: Duration = Duration::from_secs(5);
-/// The slowest line between nodes, in bytes for each millisecond (half a megabit a second): a large entry has the time that it
-/// takes there. One that was given up too early would be sent again for ever, and stop all changes.
+/// The slowest supported link between nodes (0.5 Mbit/s), which sets the extra time for a large entry. An entry that
+/// always timed out would be resent forever and block all changes.
 const SLOWEST_BYTES_PER_MS: usize = 64;
-/// The longest that any call takes: the largest entry over the slowest line.
+/// The longest RPC timeout: enough for the largest entry on the slowest link.
 pub(crate) const CALL_LIMIT: Duration = Duration::from_secs(30);
-/// How long a follower waits for word of a commit that the leader's disk does not have; it comes with a later message then.
+/// How long an append waits for the leader's own sync in order to carry the commit index. After that, a later message
+/// carries it.
 const COMMIT_LIMIT: Duration = Duration::from_millis(50);
-/// How long a node without room is left alone.
+/// The delay before retrying a follower whose disk is full.
 const FULL_BACKOFF: Duration = Duration::from_millis(50);
-/// How often a leader's log is cut where a node without room holds it up.
+/// How often a leader gets a chance to purge its log while a full follower blocks the purge.
 const PURGE_EVERY: Duration = Duration::from_secs(10);
 
 type RpcError<E> = RPCError<NodeId, Peer, RaftError<NodeId, E>>;
 
-/// Makes connections; they are cheap, since the transport pools.
+/// Creates connections. They are cheap, because the transport pools the real ones.
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) chosen: Chosen,
@@ -62,11 +63,11 @@ pub(crate) struct Network {
     pub(crate) waits: DiskWaits,
     pub(crate) quorum: Quorum,
     pub(crate) votes: Votes,
-    /// Ends all calls when the consensus stops, which waits for them.
+    /// Cancels all RPCs at shutdown, which would otherwise wait for them.
     pub(crate) closing: CancellationToken,
 }
 
-/// The way to one node.
+/// The RPC client for one node.
 pub(crate) struct Connection {
     target: NodeId,
     peer: Peer,
@@ -78,7 +79,7 @@ pub(crate) struct Connection {
     quorum: Quorum,
     votes: Votes,
     closing: CancellationToken,
-    /// Since when the node says that it has no room, or the log was cut for it.
+    /// Set while the node's disk is full: the time of its first report, or of the last chance to purge.
     full: Option<Instant>,
 }
 
@@ -102,23 +103,23 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// A payload from one node's consensus to another's.
+/// Encodes an RPC payload: a format version, then postcard.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     postcard::to_extend(value, vec![FORMAT]).map(Bytes::from)
 }
 
-/// Reads what [`encode`] made.
+/// Decodes the output of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| e.to_string()),
-        Some((&found, _)) if found > FORMAT => {
-            Err(format!("the payload has format {found}, this program reads up to {FORMAT}; upgrade autoradio"))
-        }
-        _ => Err("the payload has no format".into()),
+        Some((&found, _)) if found > FORMAT => Err(format!(
+            "the payload has format {found}, but this version supports only up to {FORMAT}; upgrade autoradio"
+        )),
+        _ => Err("the payload has no valid format version".into()),
     }
 }
 
-/// How long the answer to a call of so many bytes may take.
+/// The timeout for a request of this size.
 fn answer_limit(bytes: usize) -> Duration {
     let on_its_way_ms = u64::try_from(bytes / SLOWEST_BYTES_PER_MS).unwrap_or(u64::MAX);
     (ANSWER_LIMIT + Duration::from_millis(on_its_way_ms)).min(CALL_LIMIT)
@@ -128,14 +129,14 @@ impl Connection {
     fn set_full(&mut self, full: bool) {
         if self.full.is_some() != full {
             let node = self.target;
-            tracing::warn!(full, "node {node:x} says whether it has room on its disk");
+            tracing::warn!(full, "the disk of node {node:x} became full or has free space again");
             self.full = full.then(Instant::now);
         }
         self.full_peers.set(self.target, full);
     }
 
-    /// What a follower may take for committed, of what openraft does: this node's disk is waited for, and where it is too
-    /// slow the follower is told with a later message.
+    /// The commit index that may be sent to a follower. Waits briefly until it is durable on this leader. If the disk
+    /// is too slow, returns `None`, and a later message carries the index.
     async fn committed(&self, committed: Option<LogId>) -> Option<LogId> {
         let durable = tokio::time::timeout(COMMIT_LIMIT, self.unsynced.settled(committed?.index)).await;
         committed.filter(|_| matches!(durable, Ok(Ok(()))))
@@ -155,7 +156,7 @@ impl Connection {
         };
         let limit = self.quorum.timeouts.to(self.target, limit, RPC_ROUND_TRIPS);
         let call = self.transport.call(self.target, self.peer.addr.clone(), kind, payload, limit);
-        let answer = self.closing.run_until_cancelled(call).await.ok_or_else(|| network("it is stopping".into()))?;
+        let answer = self.closing.run_until_cancelled(call).await.ok_or_else(|| network("shutting down".into()))?;
         let answer = answer.map_err(|error| match error {
             TransportError::Unreachable { .. } => RPCError::Unreachable(Unreachable::new(&error)),
             TransportError::Timeout { .. } => RPCError::Network(NetworkError::new(&error)),
@@ -164,10 +165,11 @@ impl Connection {
         result.map_err(|error| RPCError::RemoteError(RemoteError::new_with_node(self.target, self.peer.clone(), error)))
     }
 
-    /// What openraft is told of a follower that has no room for entries, and has what came before them.
+    /// Builds openraft's response for a full follower that accepted the log only up to `matching`.
     ///
-    /// It would ask again at once; and it does not cut the log while entries are on their way to anybody, which they are
-    /// all the time here. So now and then they are said to be lost: what is due is cut then, before they are sent anew.
+    /// openraft would retry at once, so this pauses first. openraft also never purges entries that are in flight, and
+    /// here some always are. So the follower is periodically reported as unreachable, which lets the purge run before
+    /// the entries are resent.
     async fn without_room(
         &mut self,
         matching: Option<LogId>,
@@ -178,7 +180,7 @@ impl Connection {
         if matching.is_some() && !is_cut_due {
             return Ok(AppendEntriesResponse::PartialSuccess(matching));
         }
-        // Also where it is not known yet what the follower has: openraft cannot be told so.
+        // This also covers `matching == None`, which openraft does not accept as a partial success.
         self.full = Some(Instant::now());
         Err(RPCError::Unreachable(Unreachable::new(&std::io::Error::from(std::io::ErrorKind::StorageFull))))
     }
@@ -191,13 +193,13 @@ impl RaftNetwork<TypeConfig> for Connection {
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, RPCError<NodeId, Peer, RaftError<NodeId>>> {
         if self.waits.hangs() || self.quorum.is_unheard_by(self.target) {
-            // Its followers must miss it.
-            let lost = std::io::Error::other("this leader cannot write, or hears no majority");
+            // Send nothing, so that the followers time out and elect another leader.
+            let lost = std::io::Error::other("this leader has a stalled disk or cannot reach a majority");
             return Err(RPCError::Unreachable(Unreachable::new(&lost)));
         }
         let offered = rpc.entries.len();
         if self.full.is_some() {
-            // Whether it has room again is asked with little.
+            // Probe a full follower with a single entry.
             rpc.entries.truncate(1);
         }
         rpc.leader_commit = self.committed(rpc.leader_commit).await;
@@ -235,7 +237,7 @@ impl RaftNetwork<TypeConfig> for Connection {
     ) -> Result<VoteResponse<NodeId>, RPCError<NodeId, Peer, RaftError<NodeId>>> {
         let kind = self.chosen.vote_kind();
         if !self.quorum.may_vote(ballot(&rpc.vote), kind == RpcKind::HandedVote) {
-            let heard = std::io::Error::other("a leader was heard meanwhile");
+            let heard = std::io::Error::other("a leader has appeared since the election started");
             return Err(RPCError::Unreachable(Unreachable::new(&heard)));
         }
         let awaited = self.votes.ask(rpc.vote.leader_id.term, self.target);
@@ -280,7 +282,7 @@ mod tests {
         assert_eq!(connection.committed(None).await, None);
     }
 
-    /// An append had to be answered within a heartbeat: a value of 1.4 MB over 100 Mbit/s was sent again for ever.
+    /// With a fixed timeout of one heartbeat, a 1.4 MB value on a 100 Mbit/s link would be resent forever.
     #[test]
     fn a_large_entry_has_the_time_that_it_takes() {
         assert_eq!(answer_limit(100), Duration::from_millis(501));
@@ -288,3 +290,5 @@ mod tests {
         assert_eq!(answer_limit(usize::MAX), CALL_LIMIT);
     }
 }
+
+//~ ANSWER_LIMIT>RESPONSE_TIMEOUT VOTE_LIMIT>VOTE_TIMEOUT CALL_LIMIT>RPC_TIMEOUT_MAX COMMIT_LIMIT>COMMIT_SYNC_TIMEOUT chosen>transfer_flag waits>disk_waits answer_limit>response_timeout on_its_way_ms>transfer_ms without_room>handle_full_follower is_cut_due>is_purge_due asked>sent_at answer>response heard>cause committed#0>durable_commit no_follower_hears_that_something_is_committed_before_it_is_on_the_leaders_disk>commit_index_is_sent_only_after_leader_sync a_large_entry_has_the_time_that_it_takes>timeout_grows_with_payload_size

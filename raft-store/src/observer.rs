@@ -1,11 +1,12 @@
-//! Who is told of what was applied.
+//! The callback interface for applied entries.
 
 use autoradio_machine::{Event, LogIndex, Machine};
 
-/// Is told of every applied entry, in order, on the task that applies: must be quick and must not block.
+/// Receives every applied entry, in order. It runs on the task that applies entries, so it must be quick and must not
+/// block.
 pub trait Observer: Send + Sync + 'static {
-    /// After one or more entries were applied (batched). `events` in order.
+    /// Called after a batch of entries up to `index` was applied. `events` are in log order.
     fn applied(&self, machine: &Machine, index: LogIndex, events: &[Event]);
-    /// After the whole state was replaced by a snapshot: what was known before is void.
+    /// Called after a snapshot replaced the whole state. Anything derived from the earlier state is invalid.
     fn restored(&self, machine: &Machine, index: LogIndex);
 }

@@ -1,4 +1,4 @@
-//! Opening a node's folder: identity, log, newest snapshot, and what openraft is told of how to run.
+//! Startup: opens a node's identity, log and newest snapshot, configures openraft, and publishes its status.
 
 use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 
@@ -27,17 +27,17 @@ use crate::{
     watermark::Watermark,
 };
 
-/// Entries in a message: what is synced at once.
+/// The most entries in one append. The follower syncs them together.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
-/// A message of snapshots and appends must fit the peers' limit with room to spare.
+/// The size of a snapshot chunk. It must stay well below the message size limit between peers.
 const SNAPSHOT_CHUNK_BYTES: u64 = 1024 * 1024;
 
-/// What a node keeps: the disk below its log, and the files below its snapshots.
+/// The storage backends of a node.
 #[derive(Clone)]
 pub struct Storage {
-    /// The log's.
+    /// Stores the log.
     pub disk: Arc<dyn Disk>,
-    /// The snapshots'.
+    /// Stores the snapshots.
     pub files: Arc<dyn Files>,
 }
 
@@ -47,21 +47,21 @@ impl std::fmt::Debug for Storage {
     }
 }
 
-/// A node's folder, open.
+/// An opened node folder.
 pub(crate) struct Folder {
     pub(crate) storage: Storage,
     pub(crate) witness: Watermark,
     pub(crate) space: SpaceWatch,
-    /// Told of the thread that looks at the disk's room.
+    /// Already includes the disk space thread.
     pub(crate) vitals: CriticalTasks,
-    /// Syncs the log; to be waited for after the storage was dropped.
+    /// The flusher thread. Join it after dropping the storage.
     pub(crate) flusher: JoinHandle<()>,
 }
 
-/// The folder, its identity checked or written. Blocks.
+/// Opens the folder and checks its identity, or initializes a new folder. Blocks.
 pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<Folder, StoreError> {
     let dir = &options.dir;
-    let io_error = |source| StoreError::Io { what: format!("making {}", dir.display()), source };
+    let io_error = |source| StoreError::Io { what: format!("creating {}", dir.display()), source };
     files::private_folder(dir).map_err(io_error)?;
     let found = identity::lives_or(dir, identity)?;
     if let Some(Identity { cluster_id, node_id }) = found.clone().filter(|found| found != identity) {
@@ -76,14 +76,14 @@ pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<Folder, S
         let what = format!("opening {what} in {}", dir.display());
         move |source| StoreError::Io { what, source }
     };
-    let witness = Watermark::open(&dir.join("witness")).map_err(opening("the log's witness"))?;
+    let witness = Watermark::open(&dir.join("witness")).map_err(opening("the log's watermark file"))?;
     let files = FolderFiles::open(dir.join("snapshots")).map_err(opening("the snapshots"))?;
     let vitals = CriticalTasks::default();
-    let looking = vitals.hold("the thread that looks whether there is room on the disk");
+    let looking = vitals.hold("the thread that monitors disk space");
     let space = SpaceWatch::start(dir.clone(), options.space_reserve_bytes, looking)
-        .map_err(opening("the file system's facts"))?;
+        .map_err(opening("the file system statistics"))?;
     if new {
-        // Last: a folder with an identity has all the rest.
+        // Write the identity last, so that a folder with an identity is always complete.
         identity::write(dir, identity)?;
         dir.parent().map_or(Ok(()), files::sync_folder).map_err(io_error)?;
         quarantine::forget(dir).map_err(io_error)?;
@@ -92,7 +92,8 @@ pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<Folder, S
     Ok(Folder { storage, witness, space, vitals, flusher })
 }
 
-/// What is there without an identity is of a birth that was cut off: nothing was promised by it. Kept all the same.
+/// Renames a log that has no identity. It comes from an interrupted initialization and never acknowledged anything, but
+/// is kept to be safe.
 fn set_unborn_aside(dir: &Path) -> Result<(), StoreError> {
     let log = dir.join("log");
     if !log.exists() {
@@ -100,12 +101,12 @@ fn set_unborn_aside(dir: &Path) -> Result<(), StoreError> {
     }
     let unborn = (0..).map(|n| dir.join(format!("log.unborn-{n}"))).find(|path| !path.exists());
     let unborn = unborn.unwrap_or_else(|| dir.join("log.unborn"));
-    tracing::warn!(dir = %unborn.display(), "a log that no node had begun to use is set aside");
+    tracing::warn!(dir = %unborn.display(), "moving aside an unused log from an interrupted initialization");
     std::fs::rename(&log, &unborn)
         .map_err(|source| StoreError::Io { what: format!("setting {} aside", log.display()), source })
 }
 
-/// sled panics over damage that its authors did not foresee, and over some failures of the disk.
+/// Classifies a panic in sled, which panics on unforeseen corruption and on some IO errors.
 pub(crate) fn panicked(dir: &Path, panic: &str) -> StoreError {
     let of_the_disk = ["os error", "Os {", "No space left", "StorageFull", "Input/output error"]
         .iter()
@@ -117,7 +118,7 @@ pub(crate) fn panicked(dir: &Path, panic: &str) -> StoreError {
     }
 }
 
-/// The log and the snapshots, the log read through. Blocks where the disk does.
+/// Opens the log and the snapshots, and verifies the whole log. Blocks if the disk does.
 pub(crate) fn logs(
     dir: &Path,
     storage: Storage,
@@ -129,7 +130,8 @@ pub(crate) fn logs(
     Ok((log, snapshots))
 }
 
-/// The state from the newest snapshot that can be read, if the log leads on from it. Blocks where the files do.
+/// Restores the state machine from the newest readable snapshot, which must reach the start of the log. Blocks if the
+/// files do.
 pub(crate) fn state(
     dir: &Path,
     log: &LogStore,
@@ -144,9 +146,9 @@ pub(crate) fn state(
     let purged = log.purged().map_err(|error| fault(dir, error))?;
     let covered = kept.as_ref().and_then(|k| k.meta.last_log_id).map_or(0, |id| id.index);
     if let Some(purged) = purged.filter(|id| id.index > covered) {
-        let wrong = if wrong.is_empty() { "there is none".into() } else { wrong.join("; ") };
-        let reason = format!("no readable snapshot leads to the log's first entry ({wrong})");
-        let (dir, asked) = (dir.to_owned(), "nobody was asked".into());
+        let wrong = if wrong.is_empty() { "no snapshot exists".into() } else { wrong.join("; ") };
+        let reason = format!("no readable snapshot reaches the start of the log ({wrong})");
+        let (dir, asked) = (dir.to_owned(), "not attempted".into());
         return Err(StoreError::SnapshotLost { dir, reason, at_least: purged.index, asked });
     }
     let reading = |source| StoreError::Io { what: format!("reading the snapshot in {}", dir.display()), source };
@@ -165,8 +167,8 @@ pub(crate) fn state(
     Ok(state)
 }
 
-/// openraft beats once in so many of its calls' limits, and looks at its timers: what depends on them is done by ours, in
-/// `leader_heartbeat.rs` and `election.rs`.
+/// openraft's configuration. It uses `heartbeat_interval` as its RPC timeout, so that is set to our longest timeout.
+/// Its heartbeat and election timers are disabled: `leader_heartbeat.rs` and `election.rs` replace them.
 pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     let call_limit_ms = u64::try_from(network::CALL_LIMIT.as_millis()).unwrap_or(u64::MAX / 4);
     Config {
@@ -186,22 +188,23 @@ pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     }
 }
 
-/// The consensus' status, and its leader alone: who waits for another need not wake with every entry.
+/// Channels for the status and for the leader alone. A task that waits for a new leader need not wake for every entry.
 pub(crate) struct Followed {
     pub(crate) status: watch::Receiver<RaftStatus>,
     pub(crate) leader: watch::Receiver<Option<NodeId>>,
 }
 
-/// A single entry changes the status several times, and many tasks look at it: so often is enough.
+/// The minimum time between status updates. A single entry changes the status several times, and many tasks watch it.
 const FOLLOW_EVERY: Duration = Duration::from_millis(5);
-/// How often it is looked at where nothing changes: a leader that is not heard any more is none.
+/// How often the status is recomputed without a change in openraft, so that an unreachable leader is noticed.
 const AGES_EVERY: Duration = Duration::from_millis(100);
 
-/// What is said where openraft's own task says nothing: it panicked, or was dropped.
-const SILENT: &str = "the consensus' own task has ended without a word";
+/// The fatal error for when openraft's task panicked or was dropped without reporting one.
+const SILENT: &str = "the Raft task exited without reporting an error";
 
-/// Follows openraft's metrics and says them in our words, for as long as anybody listens. The last word is always why it
-/// is over: one that ended without a reason, or lost something that it needs, would look like a leader for ever.
+/// Spawns a task that publishes openraft's metrics as a [`RaftStatus`] for as long as there are receivers. The final
+/// status always has a fatal error. Otherwise a node whose Raft task or critical task died would look like a leader
+/// forever.
 pub(crate) fn follow(
     mut metrics: watch::Receiver<Metrics>,
     applied: Applied,
@@ -218,7 +221,7 @@ pub(crate) fn follow(
                 changed = timeout(AGES_EVERY, metrics.changed()) => {
                     matches!(changed, Ok(Err(_))).then(|| SILENT.to_owned())
                 }
-                lost = &mut lost => Some(format!("{lost} has ended, which is a bug")),
+                lost = &mut lost => Some(format!("{lost} exited unexpectedly; this is a bug")),
             };
             let mut status = RaftStatus::of(&metrics.latest(), &quorum);
             if let Some(reason) = ended {
@@ -242,3 +245,5 @@ pub(crate) fn follow(
     });
     Followed { status, leader }
 }
+
+//~ Folder>NodeFolder witness>watermark vitals>critical_tasks looking>monitor_task set_unborn_aside>move_unused_log_aside panicked>classify_panic of_the_disk>is_io_error kept>stored wrong>problems Followed>StatusChannels follow>publish_status FOLLOW_EVERY>PUBLISH_INTERVAL AGES_EVERY>REFRESH_INTERVAL SILENT>RAFT_TASK_EXITED call_limit_ms>rpc_timeout_ms

@@ -1,4 +1,4 @@
-//! How the consensus runs.
+//! The configuration of the consensus.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -6,48 +6,49 @@ use autoradio_machine::Level;
 
 use crate::Clock;
 
-/// How the consensus runs. Times are for a LAN with fsyncing disks; they grow with [`crate::Transport::round_trip`].
+/// The configuration of a node's consensus. Times suit a LAN with fsyncing disks, and grow with
+/// [`crate::Transport::round_trip`].
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Folder of log and snapshots; made if missing.
+    /// The folder for the log and the snapshots. It is created if it is missing.
     pub dir: PathBuf,
-    /// How often a leader tells the others that it lives (default [`Options::HEARTBEAT`]).
+    /// The interval between a leader's heartbeats (default [`Options::HEARTBEAT`]).
     pub heartbeat: Duration,
-    /// For how long no leader is heard before a voter stands for election: at least, and at most (default
-    /// [`Options::ELECTION`]). A voter that hears a leader votes for nobody else within the first. Nodes may differ,
-    /// as long as none has less than the default.
+    /// The minimum and maximum election timeout (default [`Options::ELECTION`]). After a heartbeat, a voter votes for
+    /// no other candidate for the minimum. Nodes may use different values, as long as none is below the default.
     pub election: (Duration, Duration),
-    /// What leases are counted by (default [`Clock::Machine`]).
+    /// The clock that measures leases (default [`Clock::Machine`]).
     pub clock: Clock,
-    /// What random waits follow from; by default the system chooses.
+    /// The seed for election jitter. By default it is random.
     pub seed: Option<u64>,
     /// Entries between snapshots (default 5,000).
     pub snapshot_every_entries: u64,
     /// Entries kept behind a snapshot for followers that lag (default 2,000).
     pub keep_entries: u64,
-    /// What must stay free on the disk, besides room for two snapshots, for changes to be taken (default
+    /// Disk space that must stay free, in addition to room for two snapshots, for the node to accept changes (default
     /// [`Options::SPACE_RESERVE_BYTES`]).
     pub space_reserve_bytes: u64,
     /// How long deleted file content stays in the log and in snapshots (default 30 seconds). Followers catch up from the log
     /// meanwhile, and deletions in a row share one new snapshot.
     pub erase_after: Duration,
-    /// The newest feature level that this node follows (default [`Level::KNOWN`]; tests are older, or newer).
+    /// The highest feature level that this node supports (default [`Level::KNOWN`]). Tests change it to imitate other
+    /// releases.
     pub level: Level,
 }
 
 impl Options {
-    /// Five in a lease: a machine with more work than cores may be late with some. It is answered from memory, so that a slow
-    /// disk or a large entry on its way delays none.
+    /// Five heartbeats per lease, because an overloaded machine may send some late. Heartbeats are answered from
+    /// memory, so a slow disk or a large entry does not delay them.
     pub const HEARTBEAT: Duration = Duration::from_millis(100);
-    /// Who misses a leader asks the others whether they do, so that a pause of one node, or a port that is closed, costs
-    /// nobody an election: the times can be short.
+    /// The default election timeout. It can be short because of the pre-vote: one paused node or one blocked port does
+    /// not cause an election.
     pub const ELECTION: (Duration, Duration) = (Duration::from_millis(500), Duration::from_millis(800));
 
-    /// What stays free unless something else is set: more than a disk that others fill loses between two looks, and than
-    /// this node's own vote, marks and segments need while changes are refused.
+    /// The default reserve. It exceeds what other programs can write between two polls, and what this node needs for
+    /// its vote, marks and sled segments while it refuses changes.
     pub const SPACE_RESERVE_BYTES: u64 = 64 * 1024 * 1024;
 
-    /// The defaults for a folder.
+    /// The default options for a store in `dir`.
     #[must_use]
     pub fn new(dir: PathBuf) -> Self {
         Self {

@@ -1,5 +1,5 @@
-//! Group commit of proposals: all that come while an entry is on its way to the disks share the next one, and with it one
-//! fdatasync on each node. openraft (0.9) syncs each entry of its own before it looks at the next.
+//! Batches proposals. All commands that arrive while an entry is in flight share the next entry, and so one fdatasync
+//! per node. This is needed because openraft 0.9 syncs each entry before it handles the next.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -9,16 +9,16 @@ use tokio::sync::{Mutex, OwnedMutexGuard, mpsc, oneshot};
 
 use crate::{ConsensusError, critical_tasks::CriticalTask, types::Outcome};
 
-/// Proposals that may wait at once; those beyond wait for a place, within their own time limits.
+/// The queue length for proposals. Further proposers wait for a slot, within their own timeouts.
 const WAITING_MAX: usize = 4_096;
 
-/// Commands of one entry: enough to carry the busiest second, few enough to apply at once.
+/// The most commands in one entry: enough for peak load, and few enough to apply without a pause.
 const COMMANDS_MAX: usize = 128;
 
-/// Bytes of one entry, unless a single command has more: those that come meanwhile wait until it is everywhere.
+/// The most bytes in one entry, unless a single command is larger. Later proposals wait until the entry is replicated.
 const BYTES_MAX: usize = 256 * 1024;
 
-/// Where in the log an entry stands, and in which term it was written there.
+/// The index and term of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) index: LogIndex,
@@ -32,16 +32,17 @@ struct Waiting {
     answer: oneshot::Sender<Answer>,
 }
 
-/// The way into the next entry. Cheap to clone; the task behind it ends with the last clone.
+/// Handle to the batching task. Cheap to clone. The task ends when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Proposals {
     queue: mpsc::Sender<Waiting>,
-    /// Held while an entry is on its way, and by who wants none to be.
+    /// Held while an entry is in flight, and during a pause.
     turn: Arc<Mutex<()>>,
 }
 
 impl Proposals {
-    /// `write` makes the commands one entry, and gives its place and the outcome of each when it is applied.
+    /// Spawns the task. `write` appends the commands as one entry, waits until it is applied, and returns its position
+    /// and each command's outcome.
     pub(crate) fn start<F>(vital: CriticalTask, write: impl Fn(Vec<Bytes>) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<(Place, Vec<Outcome>), ConsensusError>> + Send,
@@ -62,15 +63,15 @@ impl Proposals {
         Self { queue, turn }
     }
 
-    /// Waits until no entry is on its way; none is sent for as long as the answer is kept.
+    /// Waits until no entry is in flight. No new entry is written until the returned guard is dropped.
     pub(crate) async fn hold(&self) -> OwnedMutexGuard<()> {
         self.turn.clone().lock_owned().await
     }
 
-    /// Waits until the command is applied here. One that is given up before its turn is not proposed at all.
+    /// Waits until the command is applied locally. A command that times out while still queued is never proposed.
     pub(crate) async fn propose(&self, command: Bytes, limit: Duration) -> Result<(Place, Outcome), ConsensusError> {
         let (answer, receiver) = oneshot::channel();
-        let stopped = || ConsensusError::Stopped("proposals are not taken any more".into());
+        let stopped = || ConsensusError::Stopped("proposals are no longer accepted".into());
         let wait = async {
             self.queue.send(Waiting { command, answer }).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())
@@ -79,7 +80,7 @@ impl Proposals {
     }
 }
 
-/// The next proposal that somebody still waits for.
+/// The next proposal that has not been cancelled.
 async fn next(left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Waiting>) -> Option<Waiting> {
     loop {
         let found = match left_over.take() {
@@ -92,7 +93,7 @@ async fn next(left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Wai
     }
 }
 
-/// All that wait now, as far as they fit.
+/// Builds a batch from the queued proposals. The first one that does not fit goes into `left_over`.
 fn fill(first: Waiting, left_over: &mut Option<Waiting>, receiver: &mut mpsc::Receiver<Waiting>) -> Vec<Waiting> {
     let mut bytes = first.command.len();
     let mut batch = vec![first];
@@ -112,7 +113,7 @@ fn fill(first: Waiting, left_over: &mut Option<Waiting>, receiver: &mut mpsc::Re
     batch
 }
 
-/// Tells each. Who does not wait any more needs no answer.
+/// Sends each proposer its result. Sending fails only if the proposer was cancelled.
 fn answer(answers: Vec<oneshot::Sender<Answer>>, written: Result<(Place, Vec<Outcome>), ConsensusError>) {
     match written {
         Ok((place, outcomes)) => {
@@ -142,7 +143,7 @@ mod tests {
 
     type Entries = Arc<Mutex<Vec<Vec<Bytes>>>>;
 
-    /// Entries, as the commands of each; one is written for each permit of the gate.
+    /// A batcher that records the commands of each entry. Writing an entry takes one permit from the semaphore.
     fn scripted() -> (Proposals, Entries, Arc<Semaphore>) {
         let (entries, gate) = (Entries::default(), Arc::new(Semaphore::new(0)));
         let (written, pass) = (entries.clone(), gate.clone());
@@ -201,3 +202,5 @@ mod tests {
         assert_eq!(entries.lock().unwrap().iter().map(Vec::len).collect::<Vec<_>>(), [1, 1, 1]);
     }
 }
+
+//~ Place>LogPosition place>position Answer>ProposalReply Waiting>QueuedProposal Proposals>ProposalBatcher turn>write_lock turns>task_lock _turn>_guard hold>pause vital>critical_task answer#7>send_results PATIENCE>TIMEOUT given_up>cancelled those_who_come_meanwhile_share_an_entry_and_each_gets_its_own_answer>concurrent_proposals_share_an_entry_and_get_their_own_results what_was_given_up_before_its_turn_is_not_proposed_and_large_ones_go_alone>cancelled_proposals_are_skipped_and_large_ones_are_not_batched

@@ -1,7 +1,8 @@
-//! A damaged folder is moved aside, and what is left in its place refuses to be this node again.
+//! Quarantines a corrupt folder: moves its contents aside and leaves a marker that stops the same node from starting
+//! again.
 //!
-//! A node that forgot what it acknowledged, or whom it voted for, can make the cluster lose writes: it must never be rebuilt
-//! under its id. The note is written first, so that a crash in the middle is made up for at the next start.
+//! A node that forgot its acknowledged entries or its vote can make the cluster lose writes, so it must never be
+//! rebuilt under the same id. The marker is written first, so that the next start can finish an interrupted move.
 
 use std::{
     fs, io,
@@ -16,7 +17,7 @@ use crate::{Identity, StoreError, files};
 const FORMAT: u8 = 1;
 const FILE: &str = "moved-aside";
 
-/// What is left in the place of a damaged folder.
+/// The marker file in a quarantined folder.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 struct Note {
     format: u8,
@@ -28,12 +29,12 @@ struct Note {
     moved_to: PathBuf,
 }
 
-/// Moves what is in `dir` into a new folder beside it; the error that says so, and how to go on.
+/// Moves the contents of `dir` into a new sibling folder. Returns the error that tells the operator how to recover.
 pub(crate) fn move_aside(dir: &Path, identity: &Identity, reason: &str) -> StoreError {
     let moved_to = free_name(dir);
     let Identity { cluster_id, node_id } = *identity;
     let note = Note { format: FORMAT, cluster_id, node_id, reason: reason.to_owned(), moved_to };
-    let text = serde_json::to_vec_pretty(&note).expect("a note is plain data");
+    let text = serde_json::to_vec_pretty(&note).expect("a marker is plain data");
     let moved = files::replace(&dir.join(FILE), &text).and_then(|()| carry(dir, &note.moved_to));
     match moved {
         Ok(()) => note.error(dir),
@@ -44,21 +45,21 @@ pub(crate) fn move_aside(dir: &Path, identity: &Identity, reason: &str) -> Store
     }
 }
 
-/// The error where `dir` is what was left in the place of `identity`'s damaged folder, or of anybody's where its own
-/// identity is gone. A node with another identity may use it.
+/// Fails if `dir` has a quarantine marker for `identity`, or has any marker and `identity` is `None`. A node with
+/// another identity may use the folder.
 pub(crate) fn refuse(dir: &Path, identity: Option<&Identity>) -> Result<(), StoreError> {
     let Some(note) = read(dir)? else { return Ok(()) };
     let of_note = Identity { cluster_id: note.cluster_id, node_id: note.node_id };
     if identity.is_some_and(|identity| *identity != of_note) {
         return Ok(());
     }
-    // Where a crash came between.
+    // Finish the move, in case a crash interrupted it.
     carry(dir, &note.moved_to)
         .map_err(|source| StoreError::Io { what: format!("moving {} aside", dir.display()), source })?;
     Err(note.error(dir))
 }
 
-/// Removes the note: another node lives here now.
+/// Removes the marker, once a new node owns the folder.
 pub(crate) fn forget(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -89,7 +90,7 @@ fn read(dir: &Path) -> Result<Option<Note>, StoreError> {
     }
 }
 
-/// Moves everything but the note.
+/// Moves everything except the marker.
 fn carry(dir: &Path, to: &Path) -> io::Result<()> {
     files::private_folder(to)?;
     for entry in fs::read_dir(dir)? {
@@ -103,7 +104,7 @@ fn carry(dir: &Path, to: &Path) -> io::Result<()> {
     dir.parent().map_or(Ok(()), files::sync_folder)
 }
 
-/// `raft` becomes `raft.damaged-UNIXTIME`, with a number where that is taken.
+/// An unused name for the quarantine folder: `raft` becomes `raft.damaged-UNIXTIME`, plus a number if that exists.
 fn free_name(dir: &Path) -> PathBuf {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let name = dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -130,7 +131,7 @@ mod tests {
             assert_eq!(fs::read_to_string(moved_to.join("log/db")).unwrap(), format!("{round}"));
             assert!(!dir.join("log").exists());
         }
-        // A crash in the middle: something is still there.
+        // Simulate a crash during the move, which leaves a file behind.
         fs::write(dir.join("witness"), "").unwrap();
         let error = refuse(&dir, Some(&old)).unwrap_err();
         assert!(error.to_string().contains("node ab") && error.to_string().contains("join HOST"), "{error}");
@@ -141,3 +142,5 @@ mod tests {
         refuse(&dir, Some(&old)).unwrap();
     }
 }
+
+//~ Note>Marker note>marker of_note>quarantined refuse>check forget>clear carry>move_contents what_was_moved_is_whole_and_only_another_node_may_follow>quarantine_keeps_the_files_and_admits_only_a_new_node

@@ -1,9 +1,11 @@
-//! Who hears whom: since when a majority answers this node as leader, and what this node has promised as a voter.
+//! Leader leases: when a majority last acknowledged this node as leader, and what this node has promised as a voter.
 //!
-//! A voter that heard a leader votes for nobody else for a while, the *lease*. So a leader that a majority answered within the
-//! lease leads, whatever else may have happened (Ongaro's dissertation, §6.4.1), and may speak for the cluster: by a clock
-//! that runs on while the process is stopped, looked at when it speaks. openraft 0.9 tells how long ago a majority answered
-//! in a status, which does not age.
+//! A voter that receives a message from its leader promises to vote for no other candidate for a while, the *lease*. A
+//! leader that a majority acknowledged within the lease is therefore still the leader (Ongaro's dissertation, §6.4.1),
+//! and may respond on its own authority.
+//!
+//! The lease is checked at the time of each response, on a clock that keeps running while the process is stopped.
+//! openraft 0.9 reports the age of the last acknowledgement only in its metrics, where it goes stale.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,10 +22,11 @@ use crate::{
     votes::Ballot,
 };
 
-/// A leader that no majority has answered for so many of the longest silences has surely been replaced, or could be.
+/// A leader counts as lost after this many maximum election timeouts without contact. By then it could have been
+/// replaced.
 const UNHEARD_ELECTIONS: u32 = 2;
 
-/// What this node knows. Clones are one.
+/// This node's lease state, as leader and as voter. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct Quorum {
     clock: Clock,
@@ -33,33 +36,34 @@ pub(crate) struct Quorum {
 
 #[derive(Debug, Default)]
 struct Known {
-    /// The term that this node leads, or led.
+    /// The latest term in which this node was acknowledged as leader.
     leading: u64,
-    /// When each node was asked what it has answered in that term.
+    /// For each node, the send time of the latest request that it acknowledged in that term.
     asked: BTreeMap<NodeId, Moment>,
-    /// No majority answers this leader: it must not keep the others from electing another.
+    /// Set when no majority responds to this leader. It must then not keep the others from electing a new one.
     unheard: bool,
-    /// Who answered this leader last that it has voted for a later one, or heard it.
+    /// The nodes whose last response said that they have voted for or seen a newer leader.
     refused: BTreeSet<NodeId>,
-    /// Leadership is being handed on: voters may be released from their promise.
+    /// Set during a leadership transfer, which releases the voters from their promise.
     handing_on: bool,
-    /// The last term in which it was tried to hand on.
+    /// The last term in which this node attempted a leadership transfer.
     released: u64,
-    /// When a leader was heard last, and who it was.
+    /// When this node last received a message from a leader. The next field is that leader's ballot.
     heard: Moment,
     heard_of: Ballot,
-    /// Until when it is not heard: it was missed, and somebody stands in its place.
+    /// The last leader is ignored until this time, because it timed out and a candidate is campaigning.
     let_go: Moment,
-    /// Whom this node voted for last, or heard as leader: nobody who came before is heard any more. Two may stand in one
-    /// term, and both be voted for, one after the other.
+    /// The highest ballot that this node has voted for or accepted as leader. Lower ballots are rejected. openraft
+    /// allows two candidates in one term, and a node may vote for both in turn.
     bound: Ballot,
-    /// When it voted.
+    /// When this node last voted.
     voted_at: Moment,
 }
 
 impl Quorum {
-    /// A node that starts, and whom it voted for last. One that is new has promised nothing; another may have, a moment before it
-    /// was stopped, and promises nothing to who came before its vote.
+    /// Creates the state at startup. `voted` is the persisted ballot, or `None` for a new node, which has promised
+    /// nothing. A restarted node may have made a promise just before it stopped, so it waits out one lease. It also
+    /// rejects leaders older than its vote.
     pub(crate) fn new(options: &Options, transport: Arc<dyn Transport>, voted: Option<Ballot>) -> Self {
         let heard = if voted.is_some() { options.clock.now() } else { Moment::default() };
         let bound = voted.unwrap_or_default();
@@ -71,19 +75,20 @@ impl Quorum {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().expect("nothing panics while it holds what is known")
+        self.known.lock().expect("the quorum lock is not poisoned")
     }
 
     pub(crate) fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// For how long this node votes for nobody else after it has heard its leader.
+    /// How long this node refuses other candidates after a message from its leader.
     pub(crate) fn election_timeout(&self) -> Duration {
         self.promise(&self.known())
     }
 
-    /// A node that has heard no leader since it started waits only for the lease, so a cluster starts quickly with any timeout.
+    /// A node that has seen no leader since it started waits only for the lease, so a cluster starts quickly with any
+    /// timeout.
     fn promise(&self, known: &Known) -> Duration {
         if known.heard_of == Ballot::default() {
             return self.timeouts.lease();
@@ -91,7 +96,7 @@ impl Quorum {
         self.timeouts.election(self.timeouts.round_trip(known.heard_of.1))
     }
 
-    /// How long a leader may go unanswered, or unheard, before it is taken for lost.
+    /// How long a leader may be out of contact before it counts as lost.
     pub(crate) fn unheard_max(&self, status: &RaftStatus) -> Duration {
         let round_trip = match status.role {
             Role::Leader => self.timeouts.longest_round_trip(status),
@@ -100,24 +105,25 @@ impl Quorum {
         (self.timeouts.election(round_trip) + self.timeouts.spread()) * UNHEARD_ELECTIONS
     }
 
-    /// Notes whether a majority answers this leader.
+    /// Records whether this leader has lost contact with the majority.
     pub(crate) fn set_unheard(&self, unheard: bool) {
         self.known().unheard = unheard;
     }
 
-    /// Whether this leader had better send nothing to a node. Who refused it takes no promise from what it is sent, and tells it who
-    /// came later: it would never know else, and stand in no election.
+    /// Whether this isolated leader should send nothing to `node`. A node that has rejected it is exempt: that node
+    /// makes no promise, and its response reveals the newer term. Without it, this leader would never step down and
+    /// campaign again.
     pub(crate) fn is_unheard_by(&self, node: NodeId) -> bool {
         let known = self.known();
         known.unheard && !known.refused.contains(&node)
     }
 
-    /// A node answered this leader that it has voted for a later one, or heard it.
+    /// Records that `node` rejected this leader because it has voted for or seen a newer one.
     pub(crate) fn refused(&self, node: NodeId) {
         self.known().refused.insert(node);
     }
 
-    /// A node answered this leader what it was asked at that moment, and promised thereby.
+    /// Records that `node` acknowledged a request sent at `sent_at`, and so renewed its promise.
     pub(crate) fn answered(&self, term: u64, node: NodeId, asked: Moment) {
         let mut known = self.known();
         if term > known.leading {
@@ -130,8 +136,8 @@ impl Quorum {
         }
     }
 
-    /// How long ago a majority (of both sets, while voters are changed) was asked what it has answered; `None` where it
-    /// never was in this term, or this node does not lead.
+    /// The age of the latest requests that a majority acknowledged (of both voter sets, during a membership change).
+    /// `None` if this node is not the leader, or no majority has responded in this term.
     fn majority_age(&self, status: &RaftStatus) -> Option<Duration> {
         if status.role != Role::Leader {
             return None;
@@ -147,8 +153,8 @@ impl Quorum {
         oldest.min().flatten().map(|at| now.since(at))
     }
 
-    /// Whether there is a leader by this status: openraft's own goes on as such while nobody answers it, and its followers
-    /// name one that they do not hear any more.
+    /// Whether the leader in `status` is still in contact. openraft's leader keeps its role without a majority, and its
+    /// followers keep naming a leader that has become unreachable.
     pub(crate) fn hears_leader(&self, status: &RaftStatus) -> bool {
         let age = match status.role {
             Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
@@ -158,19 +164,20 @@ impl Quorum {
         age <= self.timeouts.configured().1 || age <= self.unheard_max(status)
     }
 
-    /// How long ago this node stood for election: who has just been elected was not answered yet.
+    /// The time since this node's last vote. It stands in for the acknowledgements that a newly elected leader does not
+    /// have yet.
     fn elected_age(&self) -> Duration {
         self.now().since(self.known().voted_at)
     }
 
-    /// Whether this node leads, and a majority has probably not missed it yet.
+    /// Whether this node is the leader and a majority has probably not timed out on it yet.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
-        // An answer is a round trip old when it arrives.
+        // An acknowledgement is already one round trip old when it arrives.
         let round_trip = self.timeouts.longest_round_trip(status);
         self.is_answered_within(status, self.timeouts.election(round_trip) + round_trip)
     }
 
-    /// Whether this node leads at this moment, and nobody else can.
+    /// Whether this node holds the leader lease, so that no other node can be the leader now.
     pub(crate) fn is_sure(&self, status: &RaftStatus) -> bool {
         let is_released = self.known().released >= status.term;
         !is_released && self.is_answered_within(status, self.timeouts.lease())
@@ -178,20 +185,21 @@ impl Quorum {
 
     fn is_answered_within(&self, status: &RaftStatus, time: Duration) -> bool {
         let is_handing_on = self.known().handing_on;
-        // Clocks need not run at quite the same rate.
+        // Leave a 10% margin for clock drift.
         !is_handing_on && self.majority_age(status).is_some_and(|age| age <= time * 9 / 10)
     }
 
-    /// This node releases voters from their promise. Whom it chose may still be voted for when it has given up and leads on: promises
-    /// mean nothing any more in this term, and a majority has to be asked each time.
+    /// Starts a leadership transfer, which releases the voters from their promise. The target may still win after this
+    /// node has given up on the transfer. So the lease stays invalid for the rest of the term, and each confirmation
+    /// needs a majority.
     pub(crate) fn hand_on(&self, term: u64) -> HandingOn {
         let mut known = self.known();
         (known.handing_on, known.released) = (true, term);
         HandingOn(self.clone())
     }
 
-    /// This leader was heard. False where this node has voted for a later one, or heard it, or lets this one go: then nothing is
-    /// promised.
+    /// Records a message from `leader` and renews the promise. Returns false and promises nothing if this node knows a
+    /// higher ballot or is ignoring this leader.
     pub(crate) fn hear(&self, leader: Ballot) -> bool {
         let now = self.now();
         let mut known = self.known();
@@ -202,14 +210,16 @@ impl Quorum {
         true
     }
 
-    /// Whether this leader is one that somebody is about to replace.
+    /// Whether this node ignores `leader` because a candidate is about to replace it.
     pub(crate) fn has_let_go(&self, leader: Ballot) -> bool {
         self.known().has_let_go(leader, self.now())
     }
 
-    /// This node would vote for `candidate`, or is it. The leader that was heard last is not heard for so long, or until it is taken
-    /// back: one that came back between this and the vote would be promised what makes the vote impossible, and be replaced all the
-    /// same, by nobody, since the candidate is in a later term by then. False where a leader was heard meanwhile.
+    /// Ignores the last leader for `limit`, or until `stop_ignoring_leader`. Called when this node grants a pre-vote to
+    /// `candidate` or is the candidate itself. Returns false if the leader has been seen in the meantime.
+    ///
+    /// A leader that returned between the pre-vote and the vote would otherwise get a promise that blocks the vote. The
+    /// candidate's higher term would still depose it, which would leave the cluster without a leader.
     pub(crate) fn let_go(&self, candidate: NodeId, limit: Duration) -> bool {
         let now = self.now();
         let mut known = self.known();
@@ -220,34 +230,34 @@ impl Quorum {
         may
     }
 
-    /// Whoever was let go is heard again.
+    /// Accepts messages from the last leader again.
     pub(crate) fn take_back(&self) {
         self.known().let_go = Moment::default();
     }
 
-    /// Whether this node has promised a leader not to vote for this one yet.
+    /// Whether a promise to the leader forbids voting for `candidate` now.
     pub(crate) fn is_promised(&self, candidate: NodeId) -> bool {
         let (now, known) = (self.now(), self.known());
         known.is_promised(candidate, now, self.promise(&known))
     }
 
-    /// Whether this node's last vote was for itself in this term, and it has heard of nobody later.
+    /// Whether `ballot` is the highest that this node has voted for or seen.
     pub(crate) fn stands(&self, ballot: Ballot) -> bool {
         self.known().bound == ballot
     }
 
-    /// For how long no leader was heard.
+    /// The time since the last message from a leader.
     pub(crate) fn silent(&self) -> Duration {
         self.now().since(self.known().heard)
     }
 
-    /// Whether a leader is missed: the election timeout is over.
+    /// Whether the election timeout has expired.
     pub(crate) fn misses_leader(&self) -> bool {
         self.silent() > self.election_timeout()
     }
 
-    /// Whether this node may vote for this one, itself or another: not while it hears a leader, unless that one chose
-    /// the candidate. Earlier leaders are not heard any more then.
+    /// Whether this node may vote for `candidate`, which may be itself. A promise to a live leader forbids that, except
+    /// in a leadership transfer. If the vote is allowed, leaders with lower ballots are rejected from now on.
     pub(crate) fn may_vote(&self, candidate: Ballot, is_chosen: bool) -> bool {
         let now = self.now();
         let mut known = self.known();
@@ -260,7 +270,8 @@ impl Quorum {
 }
 
 impl Known {
-    /// Who was promised something may be elected again at once: a leader that lost its term to a candidate whom nobody elected.
+    /// A promise does not block the leader that received it. That leader may have lost its term to a failed candidate,
+    /// and can be re-elected at once.
     fn is_promised(&self, candidate: NodeId, now: Moment, lease: Duration) -> bool {
         let is_to_it = self.heard_of.1 == candidate && self.bound == self.heard_of;
         now.since(self.heard) <= lease && !is_to_it
@@ -271,13 +282,13 @@ impl Known {
     }
 }
 
-/// The latest moment at or after which a majority of so many was asked.
+/// The latest time that a majority of `voters` nodes has acknowledged.
 fn majority_at(mut asked: Vec<Moment>, of: usize) -> Option<Moment> {
     asked.sort_unstable_by(|a, b| b.cmp(a));
     asked.get(of / 2).copied()
 }
 
-/// Leadership is being handed on. What was answered before this ends counts no more.
+/// Guard for a leadership transfer. Dropping it discards all earlier acknowledgements.
 pub(crate) struct HandingOn(Quorum);
 
 impl Drop for HandingOn {
@@ -289,3 +300,5 @@ impl Drop for HandingOn {
 
 #[cfg(test)]
 mod tests;
+
+//~ Known>LeaseState known>state leading>leader_term asked#0>acknowledged asked#1>sent_at asked#6>ack_time asked#8>entry asked#11>times of>voters unheard>isolated handing_on>transferring is_handing_on>is_transferring released>transfer_term heard>last_contact heard_of>last_leader let_go#0>ignore_until let_go#2>ignore_leader has_let_go>is_ignoring take_back>stop_ignoring_leader bound>highest_ballot promise>promise_duration unheard_max>leader_loss_timeout UNHEARD_ELECTIONS>LEADER_LOSS_TIMEOUTS set_unheard>set_isolated is_unheard_by>should_withhold_from refused#2>record_rejection answered>record_ack hears_leader>has_live_leader is_sure>has_lease is_answered_within>is_acknowledged_within hand_on>begin_transfer HandingOn>LeaseRelease hear>accept_leader stands>is_highest_ballot silent>time_since_leader misses_leader>is_leader_timed_out is_chosen>is_transfer is_to_it>is_same_leader may>allowed

@@ -1,4 +1,4 @@
-//! What openraft is asked in one round, which many share, within a limit; and what it says to it in our words.
+//! Runs one batched read or write round in openraft, with a timeout, and converts openraft's errors.
 
 use std::time::Duration;
 
@@ -17,22 +17,23 @@ use crate::{
     types::{LogId, Outcome, Payload, Peer, Reply, TypeConfig},
 };
 
-/// How long a round of heartbeats may take that readers share, or an entry that proposals share.
+/// The timeout of one read-index round or one batched write.
 const ROUND_LIMIT: Duration = Duration::from_secs(5);
-/// How long it is waited for what became of an entry that another leader's replaced: until that one has committed something.
+/// How long to wait for the outcome of an entry that a new leader overwrote. It is known once that leader commits an
+/// entry.
 const FATE_LIMIT: Duration = Duration::from_secs(2);
 
-/// The consensus is over, for this reason.
+/// Wraps an error as [`ConsensusError::Stopped`].
 pub(crate) fn stopped(error: impl std::fmt::Display) -> ConsensusError {
     ConsensusError::Stopped(error.to_string())
 }
 
-/// What comes of it within the limit.
+/// Awaits `future`, or fails with [`ConsensusError::Timeout`].
 pub(crate) async fn within<T>(limit: Duration, future: impl Future<Output = T>) -> Result<T, ConsensusError> {
     tokio::time::timeout(limit, future).await.map_err(|_| ConsensusError::Timeout(limit))
 }
 
-/// The last entry that was committed when this was asked, once a majority has said that this node leads.
+/// Confirms leadership with a majority, and returns the commit index as of the start of the call.
 pub(crate) async fn read_round(raft: Raft<TypeConfig>) -> Result<LogIndex, ConsensusError> {
     match within(ROUND_LIMIT, raft.get_read_log_id()).await? {
         Ok((read, applied)) => Ok(read.max(applied).map_or(0, |id| id.index)),
@@ -44,7 +45,7 @@ pub(crate) async fn read_round(raft: Raft<TypeConfig>) -> Result<LogIndex, Conse
     }
 }
 
-/// Writes commands as one entry; what became of them, in their order.
+/// Writes commands as one entry, and returns their outcomes in order.
 pub(crate) async fn write_round(
     raft: Raft<TypeConfig>,
     fate: LastProposal,
@@ -53,8 +54,8 @@ pub(crate) async fn write_round(
     let (count, before) = (commands.len(), fate.entry());
     let written = within(ROUND_LIMIT, raft.client_write(Payload(commands))).await?.map_err(write_error);
     let written = match (written, fate.entry()) {
-        // It was written, and another leader's entries have taken its place here. Who is told that this node does not lead
-        // proposes it again: it must be lost for good.
+        // The entry was written and then overwritten by a new leader. Callers retry on `NotLeader`, so return that only
+        // if the entry is definitely lost.
         (Err(error @ ConsensusError::NotLeader { .. }), Some(entry)) if Some(entry) != before => {
             let is_lost = within(FATE_LIMIT, fate.is_lost(entry)).await?;
             return Err(if is_lost { error } else { ConsensusError::Timeout(FATE_LIMIT) });
@@ -63,18 +64,18 @@ pub(crate) async fn write_round(
     };
     let Reply(outcomes) = written.data;
     if outcomes.len() != count {
-        return Err(stopped(format!("{count} commands got {} answers", outcomes.len())));
+        return Err(stopped(format!("{count} commands produced {} results", outcomes.len())));
     }
     let LogId { leader_id, index } = written.log_id;
     Ok((Place { index, term: leader_id.term }, outcomes))
 }
 
-/// What another node wrote.
+/// Decodes an RPC payload from another node.
 pub(crate) fn read<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, ConsensusError> {
     network::decode(payload).map_err(stopped)
 }
 
-/// Why openraft did not write it, in our words.
+/// Converts openraft's write error.
 pub(crate) fn write_error(error: RaftError<NodeId, ClientWriteError<NodeId, Peer>>) -> ConsensusError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
@@ -86,3 +87,5 @@ pub(crate) fn write_error(error: RaftError<NodeId, ClientWriteError<NodeId, Peer
         RaftError::Fatal(fatal) => stopped(fatal),
     }
 }
+
+//~ ROUND_LIMIT>ROUND_TIMEOUT FATE_LIMIT>OUTCOME_TIMEOUT fate>last_proposal within>with_timeout read#2>decode_payload

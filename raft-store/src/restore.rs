@@ -1,5 +1,5 @@
-//! A node's folder made of a state (a backup, or what was saved of another folder), and a folder's state read without
-//! taking part in anything.
+//! Disaster recovery: creates a node folder from a given state, and reads the state of a folder without joining the
+//! cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,21 +24,21 @@ use crate::{
     version_too_old::Outdated,
 };
 
-/// What a folder has.
+/// The state that was recovered from a stopped node's folder.
 #[derive(Debug)]
 pub struct Salvage {
-    /// Whose it is.
+    /// The node that owned the folder.
     pub identity: Identity,
-    /// The state with everything in the log applied, also what is not known to be committed: what is acknowledged may be
-    /// among it, and there is nobody left to ask.
+    /// The state after applying the whole log. That includes entries not known to be committed: they may have been
+    /// acknowledged, and no other node is left to confirm them.
     pub machine: Machine,
-    /// The last entry.
+    /// The index of the last applied entry.
     pub last_index: LogIndex,
-    /// Who voted.
+    /// The voters in the last membership.
     pub voters: Vec<NodeId>,
 }
 
-/// Nobody is told.
+/// An observer that ignores everything.
 struct Nobody;
 
 impl Observer for Nobody {
@@ -47,22 +47,21 @@ impl Observer for Nobody {
 }
 
 impl Consensus {
-    /// Makes the folder of a node that is the only voter of its cluster, with `machine` as the state; whole or not at all.
-    /// Blocks.
+    /// Atomically creates the folder of a single-voter cluster whose state is `machine`. Blocks.
     ///
     /// # Errors
-    /// [`StoreError`]; there must be no folder yet.
+    /// [`StoreError`], also if `dir` already exists.
     pub fn seed(dir: &Path, identity: &Identity, addr: &str, machine: &Machine) -> Result<(), StoreError> {
         let io = |what: &str| {
             let what = format!("{what} {}", dir.display());
             move |source| StoreError::Io { what, source }
         };
         if dir.exists() {
-            return Err(io("making")(std::io::Error::from(std::io::ErrorKind::AlreadyExists)));
+            return Err(io("creating")(std::io::Error::from(std::io::ErrorKind::AlreadyExists)));
         }
         let new = dir.with_extension("new");
         if new.exists() {
-            fs::remove_dir_all(&new).map_err(io("clearing what was left beside"))?;
+            fs::remove_dir_all(&new).map_err(io("removing an unfinished copy of"))?;
         }
         let Folder { storage, witness, space, flusher, .. } = open::folder(&Options::new(new.clone()), identity)?;
         let voters = BTreeSet::from([identity.node_id]);
@@ -75,21 +74,21 @@ impl Consensus {
         };
         let written = Snapshots::new(storage.files.clone()).write(&State { meta, machine: machine.clone() }).map(drop);
         drop((storage, witness, space));
-        // The thread holds the database: it must be closed before its folder is moved.
+        // The flusher thread holds the database, which must be closed before its folder is renamed.
         let closed = flusher.join().map_err(|_| std::io::Error::other("the thread that syncs the log panicked"));
         written.and(closed).map_err(io("writing"))?;
-        fs::rename(&new, dir).map_err(io("making"))?;
-        dir.parent().map_or(Ok(()), files::sync_folder).map_err(io("making"))
+        fs::rename(&new, dir).map_err(io("creating"))?;
+        dir.parent().map_or(Ok(()), files::sync_folder).map_err(io("creating"))
     }
 
-    /// Reads what a folder has that no process uses; nothing that it says is changed.
+    /// Reads the state from the folder of a stopped node. The folder's log and snapshots keep their contents.
     ///
     /// # Errors
-    /// [`StoreError`]; `InUse` where a daemon runs on it.
+    /// [`StoreError`], in particular `InUse` if a daemon is running on the folder.
     pub fn salvage(dir: &Path) -> BoxFuture<'_, Result<Salvage, StoreError>> {
         Box::pin(async move {
             let damaged = |reason: String| StoreError::Damaged { dir: dir.to_owned(), reason };
-            let identity = Self::identity(dir)?.ok_or_else(|| damaged("it has no identity".into()))?;
+            let identity = Self::identity(dir)?.ok_or_else(|| damaged("the identity file is missing".into()))?;
             let (of, who) = (Options::new(dir.to_owned()), identity.clone());
             let opened = tokio::task::spawn_blocking(move || {
                 let Folder { storage, witness, flusher, .. } = open::folder(&of, &who)?;
@@ -114,7 +113,7 @@ impl Consensus {
     }
 }
 
-/// Applies what the log has beyond the snapshot; the last index, and who voted then.
+/// Applies all log entries after the snapshot. Returns the last applied index and the voters at that point.
 async fn apply_all(
     log: &mut impl RaftLogStorage<crate::types::TypeConfig>,
     state: &mut StateMachine,
@@ -135,3 +134,5 @@ async fn apply_all(
     let (applied, membership) = state.applied_state().await?;
     Ok((applied.map_or(0, |id| id.index), membership.membership().voter_ids().collect()))
 }
+
+//~ Salvage>SalvagedState Nobody>NoopObserver witness>watermark of>options who>owner

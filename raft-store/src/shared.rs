@@ -1,11 +1,11 @@
-//! The state for who reads it: copies that cost nothing, so that readers hold up nobody, and nobody holds them up.
+//! Publishes the state to readers as cheap immutable copies, so that readers and the writer never block each other.
 
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use autoradio_machine::Machine;
 
-/// The newest state that is applied whole. Clones are one.
+/// The state after the last fully applied batch. Clones share the same value.
 #[derive(Clone)]
 pub(crate) struct SharedMachine(Arc<ArcSwap<Machine>>);
 
@@ -14,18 +14,21 @@ impl SharedMachine {
         Self(Arc::new(ArcSwap::from_pointee(machine)))
     }
 
-    /// The state as it is now; it stays so for whoever has it.
+    /// Returns an immutable snapshot of the current state.
     pub(crate) fn now(&self) -> Arc<Machine> {
         self.0.load_full()
     }
 
-    /// Looks at the state as it is now.
+    /// Calls `f` with the current state.
     pub(crate) fn look<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
         f(&self.0.load())
     }
 
-    /// Puts another state in its place, and gives the one before back: letting go of a large one takes a while.
+    /// Publishes a new state. Returns the previous one, because dropping a large state is slow and the caller may want
+    /// to do that elsewhere.
     pub(crate) fn publish(&self, machine: Machine) -> Arc<Machine> {
         self.0.swap(Arc::new(machine))
     }
 }
+
+//~ now>current look>with

@@ -1,4 +1,4 @@
-//! sled's folder: opened, and what sled itself does not make durable.
+//! Opens sled's folder, and syncs the files that sled does not make durable itself.
 
 use std::{
     collections::BTreeSet,
@@ -11,10 +11,10 @@ use std::{
 
 use crate::{StoreError, files};
 
-/// A dropped sled lets go of its lock a moment later.
+/// How long to wait for sled's file lock, which a dropped database releases with a short delay.
 const LOCK_PATIENCE: Duration = Duration::from_secs(2);
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
-/// sled writes a node of its tree that has grown large into a file of its own, and syncs neither it nor the folder.
+/// sled's blob files. sled writes each large tree node to its own file, and syncs neither the file nor the folder.
 pub(crate) struct Blobs {
     dir: PathBuf,
     synced: BTreeSet<OsString>,
@@ -25,20 +25,20 @@ impl Blobs {
         Self { dir, synced: BTreeSet::new() }
     }
 
-    /// Those that are there.
+    /// Lists the blob files.
     pub(crate) fn names(&self) -> io::Result<BTreeSet<OsString>> {
         fs::read_dir(&self.dir)?.map(|entry| entry.map(|entry| entry.file_name())).collect()
     }
 
-    /// Makes what is new durable. Only those that were there `before` a flush that is over are whole for certain: the others
-    /// may just be being written, and are looked at again.
+    /// Syncs the new blobs. `before` lists those that existed before the last flush, and only they are certainly
+    /// complete. The others may still be growing, so the next call syncs them again.
     pub(crate) fn sync(&mut self, before: BTreeSet<OsString>) -> io::Result<()> {
         let names = self.names()?;
         let new: Vec<_> = names.difference(&self.synced).collect();
         for name in &new {
             match File::open(self.dir.join(name)) {
                 Ok(file) => file.sync_all()?,
-                // sled has no use for it any more.
+                // sled has already deleted the blob.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -51,8 +51,8 @@ impl Blobs {
     }
 }
 
-/// Removes what a crash in the middle of sled's own snapshotting left behind. sled would take it for a finished snapshot,
-/// find it damaged, and not open; it is a copy of what is in the database.
+/// Removes the files that a crash during sled's own snapshot left behind. sled would treat them as finished, corrupt
+/// snapshots and refuse to open. They only duplicate data in the database.
 pub(crate) fn remove_leftovers(dir: &Path) -> io::Result<()> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -62,14 +62,14 @@ pub(crate) fn remove_leftovers(dir: &Path) -> io::Result<()> {
     for entry in entries {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "generating") {
-            tracing::info!(file = %path.display(), "removing what a crash left behind");
+            tracing::info!(file = %path.display(), "removing an unfinished sled snapshot left by a crash");
             fs::remove_file(&path)?;
         }
     }
     Ok(())
 }
 
-/// Opens the database, or says why not in terms of what to do.
+/// Opens the sled database. Fails with `InUse` if another process keeps it locked.
 pub(crate) fn open_sled(dir: &Path) -> Result<sled::Db, StoreError> {
     let start = Instant::now();
     loop {
@@ -84,7 +84,7 @@ pub(crate) fn open_sled(dir: &Path) -> Result<sled::Db, StoreError> {
                 if start.elapsed() > LOCK_PATIENCE {
                     return Err(StoreError::InUse { dir: dir.to_owned() });
                 }
-                // Called on a thread that may block.
+                // Sleeping is fine, because this runs on a blocking thread.
                 std::thread::sleep(Duration::from_millis(20));
             }
             Err(error) => return Err(damaged(dir, &error)),
@@ -92,16 +92,16 @@ pub(crate) fn open_sled(dir: &Path) -> Result<sled::Db, StoreError> {
     }
 }
 
-/// sled's error, in ours.
+/// Converts a sled error.
 pub(crate) fn damaged(dir: &Path, error: &sled::Error) -> StoreError {
     fault(dir, error.clone().into())
 }
 
-/// What reading the log ran into: the disk's failure, or damage.
+/// Classifies an error from reading the log as corruption or as a disk failure.
 pub(crate) fn fault(dir: &Path, source: io::Error) -> StoreError {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, Other, UnexpectedEof};
     match source.kind() {
-        // A file of sled's that is gone or cut off; what sled calls a bug comes as `Other`.
+        // These mean that a file of sled is missing or truncated. sled reports its internal errors as `Other`.
         InvalidData | InvalidInput | NotFound | Other | UnexpectedEof => {
             StoreError::Damaged { dir: dir.to_owned(), reason: source.to_string() }
         }
@@ -113,7 +113,7 @@ pub(crate) fn fault(dir: &Path, source: io::Error) -> StoreError {
 mod tests {
     use super::*;
 
-    /// A large value was lost with all that followed: its file was synced while half of it was written, and never again.
+    /// A blob that was synced only while half written could lose its value and all later entries in a power failure.
     #[test]
     fn a_blob_that_came_during_a_flush_is_synced_again_after_the_next() {
         let dir = tempfile::tempdir().unwrap();
@@ -127,3 +127,5 @@ mod tests {
         assert_eq!(blobs.synced, ["1".into(), "2".into()].into());
     }
 }
+
+//~ LOCK_PATIENCE>LOCK_TIMEOUT fault>to_store_error damaged>from_sled_error of>new

@@ -1,4 +1,4 @@
-//! Snapshots as files: written whole or not at all, checked when read, two kept.
+//! Snapshot files. They are written atomically and verified when read. The newest two are kept.
 
 use std::{
     io::{self, BufReader, Read, Write},
@@ -21,41 +21,41 @@ const FORMAT: u8 = 1;
 const MAGIC: &[u8; 7] = b"ARSNAP\n";
 const KEPT: usize = 2;
 const CHECKSUM_BYTES: usize = 4;
-/// The magic, the format, and the length of openraft's description.
+/// The header size: the magic, the format version, and the length of openraft's metadata.
 const HEAD_BYTES: usize = MAGIC.len() + 1 + 4;
-/// What is read at once to verify a file.
+/// The buffer size for verifying a file.
 const READ_BYTES: usize = 64 << 10;
 
-/// How long it is waited before a snapshot that could not be written is tried again: at first, and at most.
+/// The initial and the maximum delay before retrying a failed snapshot write.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(30));
 
 /// The folder of snapshots.
 #[derive(Clone)]
 pub(crate) struct Snapshots {
     files: Arc<dyn Files>,
-    /// One is written, or looked for, at a time: a snapshot that is built and one that is received may come together.
+    /// Serializes access to the files, because a local snapshot and a received one may be written at the same time.
     turn: Arc<Mutex<()>>,
     closed: Arc<watch::Sender<bool>>,
-    /// Where the states that are read from snapshots keep their file content.
+    /// Holds the file content of states that are loaded from snapshots.
     pub(crate) content: ContentFile,
 }
 
-const UNPOISONED: &str = "nothing panics while it has the turn";
+const UNPOISONED: &str = "the snapshot lock is not poisoned";
 
-/// A snapshot as it is kept: openraft's description, and the machine's bytes.
+/// An encoded snapshot: openraft's metadata and the serialized state machine.
 pub(crate) struct Kept {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: SnapshotData,
 }
 
 impl Kept {
-    /// The format of the machine's bytes.
+    /// The format version of the serialized state machine.
     pub(crate) fn state_format(&self) -> io::Result<u8> {
         self.machine.chunk(0, 1)?.first().copied().ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }
 }
 
-/// A state that is to become a snapshot. Cheap to clone.
+/// A decoded snapshot. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct State {
     pub(crate) meta: SnapshotMeta,
@@ -67,13 +67,13 @@ impl Snapshots {
         Self { content: ContentFile::new(files.clone()), files, turn: Arc::default(), closed: Arc::default() }
     }
 
-    /// The consensus has stopped: nothing is tried again any more.
+    /// Stops all retries, at shutdown.
     pub(crate) fn close(&self) {
         self.closed.send_replace(true);
     }
 
-    /// Writes a snapshot, and tries again until it is written or the consensus stops. openraft takes a failure for the end,
-    /// while a process that has no descriptor left, or a disk that is full, gets over it.
+    /// Writes a snapshot, retrying until it succeeds or the consensus stops. openraft treats a failure as fatal, but a
+    /// full disk or a lack of file descriptors is temporary.
     pub(crate) async fn keep(&self, state: State) -> io::Result<Kept> {
         let (mut closed, mut wait, state) = (self.closed.subscribe(), RETRY.0, Arc::new(state));
         loop {
@@ -84,7 +84,7 @@ impl Snapshots {
                 Ok(kept) => return Ok(kept),
                 Err(error) => error,
             };
-            tracing::warn!(%error, wait_ms = wait.as_millis(), "a snapshot could not be written; trying again");
+            tracing::warn!(%error, wait_ms = wait.as_millis(), "failed to write a snapshot; retrying");
             if timeout(wait, closed.until(|closed| *closed)).await.is_ok() {
                 return Err(error);
             }
@@ -92,7 +92,7 @@ impl Snapshots {
         }
     }
 
-    /// Does what may wait for a disk where it holds nobody up; fails where that panicked.
+    /// Runs `job` on a blocking thread if the storage may block. Fails if the job panics.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce(&Self) -> T + Send + 'static,
@@ -104,7 +104,7 @@ impl Snapshots {
         tokio::task::spawn_blocking(move || job(&snapshots)).await
     }
 
-    /// Files, newest first: names sort by index.
+    /// The names of the snapshot files, newest first. Names sort by log index.
     fn names(&self) -> io::Result<Vec<String>> {
         let mut names = self.files.list()?;
         names.retain(|name| name.ends_with(".snap"));
@@ -142,7 +142,7 @@ impl Snapshots {
         self.names()?.iter().filter(|name| **name < first_kept).try_for_each(|name| self.files.remove(name))
     }
 
-    /// An empty place for a snapshot that is being received.
+    /// Creates an empty temporary file for an incoming snapshot.
     pub(crate) fn receiver(&self) -> SnapshotData {
         self.files.create_temporary().and_then(SnapshotData::new).unwrap_or_else(|error| {
             tracing::warn!(%error, "a temporary file cannot be created; the snapshot is received in memory");
@@ -156,7 +156,7 @@ impl Snapshots {
         Ok(State { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
     }
 
-    /// The newest snapshot that can be read, and what was wrong with newer ones.
+    /// Returns the newest readable snapshot, and an error message for each newer one.
     pub(crate) fn newest(&self) -> Result<(Option<Kept>, Vec<String>), StoreError> {
         let dir = self.files.folder();
         let listing = |source| StoreError::Io { what: format!("listing {}", dir.display()), source };
@@ -188,24 +188,24 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// Reads a file through to check it, and finds its parts.
+/// Verifies a file's checksum and locates its metadata and state.
 fn verify(mut file: SnapshotData) -> Result<Kept, Unreadable> {
     let damaged = |reason: &str| Unreadable::Damaged(reason.to_owned());
     let end = file.length().saturating_sub(CHECKSUM_BYTES as u64);
     if end < HEAD_BYTES as u64 {
-        return Err(damaged("it is cut off"));
+        return Err(damaged("the file is truncated"));
     }
     let mut body = BufReader::with_capacity(READ_BYTES, Crc32cReader::new((&mut file).take(end)));
     let mut head = [0; HEAD_BYTES];
     body.read_exact(&mut head)?;
     let [magic @ .., format, a, b, c, d] = head;
     if magic != *MAGIC {
-        return Err(damaged("it is no snapshot"));
+        return Err(damaged("not a snapshot file"));
     }
     io::copy(&mut body, &mut io::sink())?;
     let checksum = body.into_inner().crc32c();
     if file.chunk(end, CHECKSUM_BYTES)? != checksum.to_be_bytes() {
-        return Err(damaged("its checksum is wrong"));
+        return Err(damaged("wrong checksum"));
     }
     if format > FORMAT {
         return Err(Unreadable::Newer(format));
@@ -213,9 +213,11 @@ fn verify(mut file: SnapshotData) -> Result<Kept, Unreadable> {
     let meta_length = u32::from_be_bytes([a, b, c, d]);
     let start = HEAD_BYTES as u64 + u64::from(meta_length);
     if start > end {
-        return Err(damaged("it is cut off"));
+        return Err(damaged("the file is truncated"));
     }
     let meta = file.chunk(HEAD_BYTES as u64, meta_length as usize)?;
     let meta = postcard::from_bytes(&meta).map_err(|e| Unreadable::Damaged(e.to_string()))?;
     Ok(Kept { meta, machine: file.part(start..end) })
 }
+
+//~ Kept>StoredSnapshot kept>stored KEPT>RETAINED_SNAPSHOTS State>SnapshotState keep>write_with_retry turn>file_lock _turn>_guard wrong>problems Unreadable>VerifyError HEAD_BYTES>HEADER_BYTES name_start>name_prefix

@@ -1,4 +1,4 @@
-//! The machine's bytes of a snapshot, as a part of an open file: openraft sends and receives them a chunk at a time.
+//! The serialized state machine of a snapshot, as a range of an open file. openraft sends and receives it in chunks.
 
 use std::{
     io::{self, Read, SeekFrom, Write},
@@ -22,7 +22,7 @@ pub(crate) struct SnapshotData {
 }
 
 impl SnapshotData {
-    /// All of a file.
+    /// Covers a whole file.
     pub(crate) fn new(medium: Medium) -> io::Result<Self> {
         let length = match &medium {
             Medium::Memory(bytes) => bytes.len() as u64,
@@ -35,7 +35,7 @@ impl SnapshotData {
         Self { length: bytes.len() as u64, medium: Medium::Memory(bytes), start: 0, position: 0 }
     }
 
-    /// A range that lies within it.
+    /// Narrows the data to a subrange, which must be in bounds.
     pub(crate) fn part(self, range: Range<u64>) -> Self {
         Self { medium: self.medium, start: self.start + range.start, length: range.end - range.start, position: 0 }
     }
@@ -48,7 +48,7 @@ impl SnapshotData {
         self.position = 0;
     }
 
-    /// `most` bytes from `offset` on; fewer at its end.
+    /// Reads up to `max_bytes` from `offset`.
     pub(crate) fn chunk(&self, offset: u64, most: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.left(offset).min(most)];
         self.read_at(&mut bytes, offset)?;
@@ -129,7 +129,7 @@ impl AsyncSeek for SnapshotData {
             SeekFrom::End(by) => self.length.checked_add_signed(by),
             SeekFrom::Current(by) => self.position.checked_add_signed(by),
         };
-        // A chunk behind a gap could never make a whole snapshot.
+        // Reject seeks past the end, because a snapshot with a gap could never be complete.
         self.position = position.filter(|position| *position <= self.length).ok_or(io::ErrorKind::InvalidInput)?;
         Ok(())
     }
@@ -138,3 +138,5 @@ impl AsyncSeek for SnapshotData {
         Poll::Ready(Ok(self.position))
     }
 }
+
+//~ most>max_bytes left>remaining

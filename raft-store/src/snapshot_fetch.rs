@@ -1,7 +1,7 @@
-//! A snapshot that is damaged is fetched anew from another node, before the consensus starts.
+//! Replaces a corrupt snapshot with one from another node, before the consensus starts.
 //!
-//! Log and vote are whole then, so that nothing was forgotten: any snapshot from the log's beginning on will do, since it
-//! holds what was committed and no more.
+//! This is safe because the log and the vote are intact, so the node has forgotten nothing. Any snapshot that reaches
+//! the start of the log will do, since a snapshot contains only committed entries.
 
 use std::{
     collections::BTreeMap,
@@ -24,21 +24,21 @@ use crate::{
     types::SnapshotMeta,
 };
 
-/// A message must fit the peers' limit with room to spare.
+/// The chunk size. It must stay well below the message size limit between peers.
 const PIECE_BYTES: usize = 1024 * 1024;
-/// How long a piece is waited for: the first may be written first.
+/// The timeout for one chunk. Before the first chunk, the peer may have to write a snapshot.
 const PIECE_LIMIT: Duration = Duration::from_secs(10);
-/// How often all others are asked, and how long is waited between.
+/// How many times each peer is tried. The next constant is the pause between those rounds.
 const ROUNDS: u32 = 3;
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
-/// More than any state: what an answer may make this node hold.
+/// The largest snapshot that is accepted from a peer. No valid state is this large.
 const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Wanted {
-    /// The snapshot must reach as far.
+    /// The log index that the snapshot must reach.
     at_least: LogIndex,
-    /// Which one, once it is known.
+    /// The snapshot's id. `None` in the request for the first chunk.
     id: Option<String>,
     offset: u64,
 }
@@ -50,18 +50,18 @@ struct Piece {
     bytes: Bytes,
 }
 
-/// What is being given, so that the file is not read again for each piece.
+/// Caches the snapshot that is being sent, so that the file is not verified again for each chunk.
 #[derive(Clone, Default)]
 pub(crate) struct Giving(Arc<Mutex<Option<Arc<Kept>>>>);
 
 impl Giving {
     fn find(&self, id: &str) -> Option<Arc<Kept>> {
-        let giving = self.0.lock().expect("nothing panics while it holds this");
+        let giving = self.0.lock().expect("the snapshot cache lock is not poisoned");
         giving.clone().filter(|kept| kept.meta.snapshot_id == id)
     }
 
     fn set(&self, kept: Option<Arc<Kept>>) {
-        *self.0.lock().expect("nothing panics while it holds this") = kept;
+        *self.0.lock().expect("the snapshot cache lock is not poisoned") = kept;
     }
 }
 
@@ -70,7 +70,7 @@ fn reaches(kept: &Kept, at_least: LogIndex) -> bool {
 }
 
 impl Consensus {
-    /// Answers with a piece of this node's newest snapshot, which is written first where there is none that reaches as far.
+    /// Responds with a chunk of this node's newest snapshot. Writes a new snapshot first if the newest is too old.
     pub(crate) async fn give_snapshot(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
         let wanted: Wanted = read(payload)?;
         let kept = match wanted.id.as_deref().and_then(|id| self.giving.find(id)) {
@@ -92,18 +92,18 @@ impl Consensus {
             return Ok(Arc::new(kept));
         }
         self.snapshot_now(PIECE_LIMIT / 2).await?;
-        let missing = || stopped(format!("no snapshot here reaches entry {at_least} yet"));
+        let missing = || stopped(format!("this node has no snapshot that reaches entry {at_least} yet"));
         newest().await?.map(Arc::new).ok_or_else(missing)
     }
 }
 
-/// A snapshot of another node, and the format in which it came.
+/// A snapshot from another node, and the format version in which it arrived.
 pub(crate) struct Fetched {
     state: State,
     format: u8,
 }
 
-/// Asks the nodes in turn for a snapshot that reaches `at_least`; what the last one said where none gave one.
+/// Tries each node in turn for a snapshot that reaches `at_least`. If all fail, returns the last error.
 pub(crate) async fn fetch(
     transport: &dyn Transport,
     snapshots: &Snapshots,
@@ -125,15 +125,16 @@ pub(crate) async fn fetch(
     Err(last)
 }
 
-/// Writes what [`fetch`] gave.
+/// Writes the snapshot that [`fetch`] returned.
 pub(crate) async fn store(snapshots: &Snapshots, log: LogStore, fetched: Fetched) -> Result<(), StoreError> {
     let write = move |snapshots: &Snapshots| {
-        // First, because the snapshot is written in today's format, which hides that the log is the first release's.
+        // Do this first: the snapshot is rewritten in the current format, which hides that the log is from the first
+        // release.
         log.find_first_release(Some(fetched.format))?;
         snapshots.write(&fetched.state).map(drop)
     };
     let written = snapshots.run(write).await;
-    let what = "writing the snapshot that another node gave".to_owned();
+    let what = "writing the snapshot fetched from another node".to_owned();
     written.map_err(io::Error::other).and_then(|written| written).map_err(|source| StoreError::Io { what, source })
 }
 
@@ -152,21 +153,23 @@ async fn fetch_from(
         let answer = transport.call(node, addr.to_owned(), RpcKind::Fetch, payload, PIECE_LIMIT);
         let piece: Piece = network::decode(&answer.await.map_err(|e| e.to_string())?)?;
         if id.get_or_insert_with(|| piece.meta.snapshot_id.clone()) != &piece.meta.snapshot_id {
-            return Err(format!("{node:x} changed to another snapshot meanwhile"));
+            return Err(format!("node {node:x} switched to another snapshot during the transfer"));
         }
         machine.write_all(&piece.bytes).map_err(|e| format!("the snapshot of {node:x} cannot be stored: {e}"))?;
         if machine.length() >= piece.total_bytes {
             let kept = Kept { meta: piece.meta, machine };
             if !reaches(&kept, at_least) {
-                return Err(format!("{node:x} has no newer snapshot"));
+                return Err(format!("the snapshot of node {node:x} is too old"));
             }
             let format = kept.state_format().map_err(|e| format!("{node:x}: {e}"))?;
-            // Its checksum is looked at here.
+            // Loading verifies the checksum.
             let state = snapshots.run(move |snapshots| snapshots.load(kept)).await.map_err(|e| e.to_string())?;
             return state.map(|state| Fetched { state, format }).map_err(|e| format!("{node:x}: {e}"));
         }
         if piece.bytes.is_empty() || piece.total_bytes > SNAPSHOT_BYTES_MAX {
-            return Err(format!("{node:x} gave a snapshot that does not end"));
+            return Err(format!("node {node:x} sent an incomplete or oversized snapshot"));
         }
     }
 }
+
+//~ PIECE_BYTES>CHUNK_BYTES PIECE_LIMIT>CHUNK_TIMEOUT Wanted>ChunkRequest wanted>request Piece>ChunkResponse piece>response Giving>OutgoingSnapshot giving>cached kept>stored give_snapshot>handle_fetch Fetched>FetchedSnapshot

@@ -1,5 +1,5 @@
-//! The machine as openraft drives it.
-#![allow(clippy::result_large_err, reason = "openraft's errors are as large as they are")]
+//! Adapts the state machine to openraft's `RaftStateMachine` trait.
+#![allow(clippy::result_large_err, reason = "openraft defines these error types")]
 
 use std::{io, sync::Arc};
 
@@ -24,10 +24,10 @@ use crate::{
     version_too_old::Outdated,
 };
 
-/// The machine with what openraft must know of it.
+/// The state machine, together with the metadata that openraft needs.
 pub(crate) struct StateMachine {
     machine: Machine,
-    /// What everybody else sees of it: each batch of entries whole.
+    /// The copy that readers see. It is updated only after a whole batch of entries.
     shared: SharedMachine,
     applied: Option<LogId>,
     reached: Applied,
@@ -39,7 +39,7 @@ pub(crate) struct StateMachine {
     fate: LastProposal,
     erasures: Erasures,
     pub(crate) outdated: Outdated,
-    /// Told of the end of openraft's task that drives this.
+    /// Reports a panic in the openraft task that owns this state machine.
     pub(crate) vital: Option<CriticalTask>,
 }
 
@@ -79,7 +79,7 @@ impl StateMachine {
         self.shared.clone()
     }
 
-    /// How far this has come, for who waits for it.
+    /// A handle for waiting until an index is applied.
     pub(crate) fn reached(&self) -> Applied {
         self.reached.clone()
     }
@@ -89,8 +89,8 @@ impl StateMachine {
         self.erasures.clone()
     }
 
-    /// Applies one command, and moves the file content that it wrote to disk. Fails if content could not be read: the outcome may
-    /// differ from that on other nodes then, and nobody must see it.
+    /// Applies one command, and moves the file content that it wrote to disk. Fails if content could not be read,
+    /// because the outcome may then differ from other nodes and must not be published.
     fn apply_command(
         &mut self,
         rules: Rules,
@@ -111,8 +111,8 @@ impl StateMachine {
         Ok(Outcome { revision: applied.revision, result: applied.result })
     }
 
-    /// Applies entries up to the first that this program cannot follow, and none from there on: it keeps what it has until it
-    /// is replaced. To openraft they are applied all the same, since it takes an error for the end of all.
+    /// Applies entries until one needs a newer release. From then on, the state stays as it is until the node is
+    /// upgraded. The remaining entries are still reported as applied, because openraft treats any error as fatal.
     async fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
         let (mut replies, mut events, mut index) = (Vec::with_capacity(entries.len()), Vec::new(), 0);
         let (all, level) = (entries.len(), self.machine.level());
@@ -131,7 +131,7 @@ impl StateMachine {
                     self.membership = Membership::new(Some(entry.log_id), membership);
                 }
                 EntryPayload::Normal(payload) => {
-                    // Never skipped: this node would differ from the others. Nor is half of an entry applied.
+                    // Decode all commands first. Skipping one, or applying half an entry, would make this node diverge.
                     let commands: Result<Vec<_>, _> =
                         payload.0.iter().map(|command| self.outdated.read(command)).collect();
                     let commands = match commands {
@@ -150,7 +150,8 @@ impl StateMachine {
             self.applied = Some(entry.log_id);
             replies.push(Reply(outcomes));
         }
-        // A node that restarts without a majority must still have every change of configuration that it has shown (invariant 5).
+        // A node that restarts without a majority must still have every configuration change that it has exposed:
+        // invariant 5 (`docs/architecture.md`).
         if self.machine.level() != level || events.iter().any(changes_configuration) {
             self.log.sync_committed().await?;
         }
@@ -168,7 +169,7 @@ fn failed(verb: ErrorVerb, error: &(impl std::error::Error + 'static)) -> Storag
     StorageIOError::new(ErrorSubject::Snapshot(None), verb, AnyError::new(error)).into()
 }
 
-/// A snapshot about to be written, of the state as it was when this was made.
+/// Writes a snapshot of the state as it was when the builder was created.
 pub(crate) struct Builder {
     state: State,
     snapshots: Snapshots,
@@ -222,7 +223,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let machine = state.machine.clone();
         self.snapshots.keep(state).await.map_err(|e| failed(ErrorVerb::Write, &e))?;
         let before = (std::mem::replace(&mut self.machine, machine.clone()), self.shared.publish(machine));
-        // A large one takes a while to let go of.
+        // Dropping a large state is slow, so do it on a blocking thread.
         let dropped = self.snapshots.run(move |_| drop(before)).await;
         dropped.map_err(|e| failed(ErrorVerb::Write, &e))?;
         self.applied = meta.last_log_id;
@@ -241,13 +242,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),
         };
-        // One that is older than the log's beginning would be of no use to anybody; the state is here.
-        tracing::warn!(%wrong, "the newest snapshot cannot be read; it is written anew");
+        // An older snapshot may not reach the start of the log, so write a new one from the current state.
+        tracing::warn!(%wrong, "the newest snapshot is unreadable; writing a new one");
         let state = self.get_snapshot_builder().await.state;
         let written = self.snapshots.run(move |snapshots| {
             snapshots.write(&state).or_else(|error| {
-                // Whoever asks needs it, and not the file. Nothing is applied until he has it, so that nothing is tried again.
-                tracing::warn!(%error, "a snapshot could not be written; it is given from memory");
+                // The follower needs the data, not the file. Do not retry, because no entry is applied until this call
+                // returns.
+                tracing::warn!(%error, "failed to write a snapshot; sending it from memory");
                 let mut machine = SnapshotData::in_memory(Vec::new());
                 state.machine.write_snapshot(&mut machine)?;
                 machine.rewind();
@@ -258,3 +260,5 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(Some(given(kept)))
     }
 }
+
+//~ fate>last_proposal vital>critical_task reached>applied_index kept>stored given>to_raft_snapshot failed>snapshot_error Builder>SnapshotWriter settled>durable

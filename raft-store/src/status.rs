@@ -1,4 +1,4 @@
-//! The consensus at one moment, in our own words.
+//! The status of the consensus, without openraft's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,61 +7,61 @@ use openraft::{ServerState, error::Fatal};
 
 use crate::{quorum::Quorum, types::Metrics};
 
-/// The role of this node.
+/// A node's Raft role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// Not voting.
+    /// Replicates the log but does not vote.
     #[default]
     Learner,
-    /// Voting, following.
+    /// A voter that replicates the leader's log.
     Follower,
-    /// Asking for votes.
+    /// A voter that is requesting votes.
     Candidate,
-    /// Leading.
+    /// Accepts proposals and replicates them.
     Leader,
 }
 
-/// A picture of the consensus on this node.
+/// The state of the consensus on this node at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftStatus {
-    /// This node.
+    /// This node's id.
     pub node_id: NodeId,
-    /// Its role.
+    /// This node's role.
     pub role: Role,
-    /// The term.
+    /// The current Raft term.
     pub term: u64,
-    /// The leader, where it is heard, or is this node and a majority answers it.
+    /// The leader, if it is in contact. This node names itself only while a majority responds to it.
     pub leader: Option<NodeId>,
-    /// Last entry in the log.
+    /// The index of the last entry in the log.
     pub last_log_index: LogIndex,
-    /// Last entry applied.
+    /// The index of the last applied entry.
     pub applied_index: LogIndex,
-    /// The term in which it was written.
+    /// The term of the last applied entry.
     pub applied_term: u64,
-    /// Last entry in a snapshot.
+    /// The index of the last entry in the newest snapshot.
     pub snapshot_index: LogIndex,
-    /// Last entry that was cut off the log.
+    /// The index of the last entry that was purged from the log.
     pub purged_index: LogIndex,
-    /// Who votes (the newest configuration; both sets while it is joint).
+    /// The voters of the newest membership. During a joint configuration, this is the union of both sets.
     pub voters: Vec<NodeId>,
-    /// The same, by the sets that each must have a majority: two while voters are changed.
+    /// The voter sets that each need a majority. There are two during a change of voters.
     pub voter_sets: Vec<Vec<NodeId>>,
-    /// The entry that made voters and learners what they are.
+    /// The index of the entry that set the current membership.
     pub members_index: LogIndex,
-    /// Who learns.
+    /// The members that do not vote.
     pub learners: Vec<NodeId>,
     /// Peer addresses that the consensus uses, by node.
     pub addresses: BTreeMap<NodeId, String>,
     /// On the leader: the last entry that each node is known to hold.
     pub matched: BTreeMap<NodeId, LogIndex>,
-    /// Set when the consensus stopped for good: the process must end.
+    /// Set when the consensus has stopped permanently. The process must then exit.
     pub fatal: Option<String>,
-    /// Whether it stopped since log or snapshots could not be written or read.
+    /// Whether the consensus stopped because the log or a snapshot could not be read or written.
     pub storage_failed: bool,
 }
 
 impl RaftStatus {
-    /// Who is to vote, while a change of voters is under way.
+    /// The target set of voters, if a change of voters is in progress.
     #[must_use]
     pub fn unfinished_voters(&self) -> Option<Vec<NodeId>> {
         self.voter_sets.last().filter(|_| self.voter_sets.len() > 1).cloned()
@@ -74,7 +74,8 @@ impl RaftStatus {
         !self.voter_sets.is_empty() && self.voter_sets.iter().all(has_majority)
     }
 
-    /// The consensus is over, for this reason unless it gave one itself: this node leads nobody, and follows nobody.
+    /// Marks the consensus as stopped, with no role and no leader. An earlier fatal error takes precedence over
+    /// `reason`.
     pub(crate) fn end(&mut self, reason: String) {
         self.fatal.get_or_insert(reason);
         (self.role, self.leader) = (Role::Learner, None);
@@ -111,3 +112,5 @@ impl RaftStatus {
         Self { leader: status.leader.filter(|_| quorum.hears_leader(&status)), ..status }
     }
 }
+
+//~ end>mark_stopped of>from_metrics

@@ -1,6 +1,7 @@
-//! What threads share, in one place: the model tests in `interleavings/` put another of each here, which a scheduler steers.
+//! The locks, channels and threads that this crate uses. The tests in `interleavings/` replace this module with
+//! shuttle's versions.
 //!
-//! In debug builds a lock panics where two of them are taken in two orders.
+//! In debug builds, the mutex panics if two locks are ever taken in inconsistent order.
 
 pub(crate) use std::{
     sync::{atomic, mpsc},

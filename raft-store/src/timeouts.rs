@@ -1,7 +1,8 @@
-//! The timeouts of the consensus: the configured ones on a LAN, and longer ones by the measured round trip.
+//! The timeouts of the consensus: the configured values on a LAN, extended by the measured round-trip time.
 //!
-//! Safety rests on none of the measurements. A leader answers on its own authority only within the [`Timeouts::lease`], which is
-//! the same on every node and in every release. The round trip only ever lengthens a voter's promise beyond it.
+//! Safety does not depend on the measurements. A leader responds on its own authority only within the
+//! [`Timeouts::lease`], which is the same on every node and in every release. The round-trip time can only extend a
+//! voter's promise beyond the lease.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +17,7 @@ const ELECTION_ROUND_TRIPS: u32 = 2;
 /// Round trips for one step of an election: one for the request and its response, and one for jitter or a lost packet.
 pub(crate) const STEP_ROUND_TRIPS: u32 = 2;
 
-/// Round trips for an RPC that is repeated when it times out. The repetition would only queue behind TCP's retransmissions.
+/// Round trips for an RPC that is retried on timeout. An earlier retry would only queue behind TCP's retransmissions.
 pub(crate) const RPC_ROUND_TRIPS: u32 = 8;
 
 /// The timeouts of one node. Cheap to clone.
@@ -37,22 +38,22 @@ impl Timeouts {
         Self { election: options.election, transport }
     }
 
-    /// The shortest time for which a voter that heard a leader votes for nobody else.
+    /// The minimum time for which a voter refuses other candidates after a message from its leader.
     pub(crate) fn lease(&self) -> Duration {
         self.election.0.min(Options::ELECTION.0)
     }
 
-    /// The election timeout on a LAN, at least and at most.
+    /// The minimum and maximum election timeout on a LAN.
     pub(crate) fn configured(&self) -> (Duration, Duration) {
         self.election
     }
 
-    /// The random part of the election timeout, at most.
+    /// The maximum jitter of the election timeout.
     pub(crate) fn spread(&self) -> Duration {
         self.election.1.saturating_sub(self.election.0)
     }
 
-    /// The election timeout without its random part, for a leader at this distance.
+    /// The election timeout without jitter, for a leader with this round-trip time.
     pub(crate) fn election(&self, round_trip: Duration) -> Duration {
         self.election.0.max(self.lease() + round_trip * ELECTION_ROUND_TRIPS)
     }
@@ -67,13 +68,13 @@ impl Timeouts {
         others.map(|voter| self.round_trip(*voter)).max().unwrap_or_default()
     }
 
-    /// `base`, and so many round trips to `node`.
+    /// `base` plus `round_trips` times the round-trip time to `node`.
     pub(crate) fn to(&self, node: NodeId, base: Duration, round_trips: u32) -> Duration {
         base.saturating_add(self.round_trip(node) * round_trips)
     }
 }
 
-/// A transport for unit tests: every node is at this distance, and none responds.
+/// A transport for unit tests. Every node has this round-trip time, and none responds.
 #[cfg(test)]
 pub(crate) struct Unanswered(pub(crate) Duration);
 
@@ -94,3 +95,5 @@ impl Transport for Unanswered {
         self.0
     }
 }
+
+//~ Unanswered>UnresponsiveTransport to>for_node spread>max_jitter

@@ -1,59 +1,59 @@
-//! How RPCs of the consensus reach other nodes; the daemon and tests implement it.
+//! The interface for sending Raft RPCs to other nodes. The daemon and the tests implement it.
 
 use std::{future::Future, pin::Pin, time::Duration};
 
 use autoradio_machine::NodeId;
 use bytes::Bytes;
 
-/// What an RPC between consensus modules is; the payload is opaque to the daemon.
+/// The kind of a Raft RPC. The payload is opaque to the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum RpcKind {
-    /// Append entries / heartbeat.
+    /// Replicates log entries and the commit index.
     Append = 1,
-    /// Request a vote.
+    /// Requests a vote.
     Vote = 2,
-    /// A piece of a snapshot.
+    /// Sends a chunk of a snapshot to a follower.
     Snapshot = 3,
-    /// Request a vote for a candidate that the leader chose: voters do not wait until they miss the leader.
+    /// Requests a vote during a leadership transfer. Voters grant it even though their leader is alive.
     HandedVote = 4,
-    /// The leader asks a voter to lead in its place; answered when it does.
+    /// Asks a voter to take over leadership. The voter responds when the election is decided.
     TakeOver = 5,
-    /// A piece of the newest snapshot, for a node whose own is damaged.
+    /// Requests a chunk of the newest snapshot, for a node whose own snapshot is corrupt.
     Fetch = 6,
-    /// The leader lives: answered from memory, past all that may be slow.
+    /// The leader's heartbeat. It is answered from memory and bypasses the log and the disk.
     Pulse = 7,
-    /// Who misses the leader asks whether others do, before it stands for election (pre-vote).
+    /// Asks whether a voter would vote for the sender, before the sender starts an election.
     PreVote = 8,
 }
 
 /// An RPC could not be delivered or answered.
 #[derive(Debug, thiserror::Error)]
 pub enum TransportError {
-    /// No connection: try again later.
-    #[error("{target:x} cannot be reached: {reason}")]
+    /// There is no connection to the node. The caller may retry later.
+    #[error("node {target:x} is unreachable: {reason}")]
     Unreachable {
-        /// The node.
+        /// The node that was called.
         target: NodeId,
-        /// Why.
+        /// The underlying error.
         reason: String,
     },
-    /// No answer in time.
-    #[error("{target:x} did not answer in {timeout:?}")]
+    /// No response arrived in time.
+    #[error("node {target:x} did not respond within {timeout:?}")]
     Timeout {
-        /// The node.
+        /// The node that was called.
         target: NodeId,
-        /// The limit.
+        /// The timeout that expired.
         timeout: Duration,
     },
 }
 
-/// A future as trait objects return it.
+/// A boxed future, as returned by the methods of trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// How RPCs reach other nodes. The daemon implements it over tonic, tests in memory.
+/// Sends RPCs to other nodes. The daemon implements it with tonic, and tests implement it in memory.
 pub trait Transport: Send + Sync + 'static {
-    /// Sends `payload` to `target`, whose peer address (`http://host:2380`) is `addr`, and waits for the answer.
+    /// Sends `payload` to `target` at its peer address `addr` (`http://host:2380`), and waits for the response.
     fn call(
         &self,
         target: NodeId,
@@ -63,8 +63,11 @@ pub trait Transport: Send + Sync + 'static {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Bytes, TransportError>>;
 
-    /// The measured round-trip time to `target`, which lengthens the timeouts; zero if it is not known. It must be bounded.
+    /// The measured round-trip time to `target`, or zero if it is unknown. It extends the timeouts, so it must be
+    /// bounded.
     fn round_trip(&self, _target: NodeId) -> Duration {
         Duration::ZERO
     }
 }
+
+//~ HandedVote>TransferVote Pulse>Heartbeat

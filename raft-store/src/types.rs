@@ -1,4 +1,4 @@
-//! openraft's types, filled in. They stay in this crate.
+//! openraft's generic types, instantiated for this crate. None of them is public.
 
 use autoradio_machine::{NodeId, Refusal, Response, Revision};
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::snapshot_data::SnapshotData;
 
 openraft::declare_raft_types!(
-    /// The types that openraft works with here.
+    /// openraft's type configuration.
     pub(crate) TypeConfig:
         D = Payload,
         R = Reply,
@@ -16,22 +16,22 @@ openraft::declare_raft_types!(
         SnapshotData = SnapshotData,
 );
 
-/// Commands as the log carries them: those that were proposed together, each as the machine's own bytes.
+/// The payload of a log entry: a batch of commands, each in the state machine's encoding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Payload(pub(crate) Vec<Bytes>);
 
-/// What applying an entry answered, command by command; nothing for entries that carry none.
+/// The outcome of each command in an entry. Empty for entries without commands.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Reply(pub(crate) Vec<Outcome>);
 
-/// A command's outcome.
+/// The result of applying a command, and the store's revision after it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub(crate) revision: Revision,
     pub(crate) result: Result<Response, Refusal>,
 }
 
-/// Where a node is reached.
+/// A node's peer address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Peer {
     pub(crate) addr: String,

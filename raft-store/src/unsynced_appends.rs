@@ -1,10 +1,12 @@
-//! What a leader has appended, and not yet on its own disk.
+//! Tracks the entries that a leader has appended but not yet synced to its own disk.
 //!
-//! Raft lets a leader send entries to its followers while it writes them itself, which takes a disk's time out of each
-//! write (Ongaro's dissertation, §10.2.1). openraft 0.9 waits for the leader's disk first, so its log is told at once that
-//! a leader's entries are written, and what may follow from that waits here: nothing is applied, and no follower is told
-//! that anything is committed, before the entries are durable on this node too. What openraft makes of its early word
-//! stays within it, and is forgotten with it in a crash: the vote it is bound to is not committed when read back.
+//! Raft lets a leader replicate entries while it writes them itself, which removes one sync from the latency of each
+//! write (Ongaro's dissertation, §10.2.1). openraft 0.9 waits for the leader's disk first, so the log reports a
+//! leader's appends as complete at once.
+//!
+//! The effects of a commit wait here instead. No entry is applied, and no follower learns that it is committed, until
+//! it is durable on this node too. openraft's premature view of the commit exists only in memory. A crash discards it,
+//! because a restarted node must win a new election.
 
 use std::{collections::BTreeSet, io};
 
@@ -14,9 +16,9 @@ use tokio::sync::watch;
 
 #[derive(Clone, Debug, Default)]
 struct State {
-    /// The first entry of each append that is on its way to the disk.
+    /// The first log index of each append that is not durable yet.
     firsts: BTreeSet<LogIndex>,
-    /// Why one did not get there: nothing does any more.
+    /// The error of a failed sync. No later append becomes durable.
     failed: Option<(io::ErrorKind, String)>,
 }
 
@@ -26,19 +28,19 @@ impl State {
     }
 }
 
-/// A leader's appends on their way to its disk. Clones are one.
+/// A leader's appends that are not durable yet. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnsyncedAppends(watch::Sender<State>);
 
 impl UnsyncedAppends {
-    /// Entries from `first` on are on their way.
+    /// Registers an append that starts at index `first`.
     pub(crate) fn begin(&self, first: LogIndex) {
         self.0.send_modify(|state| {
             state.firsts.insert(first);
         });
     }
 
-    /// They are durable, or never will be.
+    /// Records the result of the sync for the append that starts at `first`.
     pub(crate) fn end(&self, first: LogIndex, result: io::Result<()>) {
         match result {
             Ok(()) => self.0.send_modify(|state| {
@@ -48,12 +50,12 @@ impl UnsyncedAppends {
         }
     }
 
-    /// Nothing gets there any more.
+    /// Records a permanent disk failure.
     pub(crate) fn fail(&self, error: &io::Error) {
         self.0.send_modify(|state| state.failed = Some((error.kind(), error.to_string())));
     }
 
-    /// Fails where an append failed.
+    /// Returns an error if any sync has failed.
     pub(crate) fn check(&self) -> io::Result<()> {
         self.0.look(|state| state.failed.clone()).map_or(Ok(()), |(kind, text)| Err(io::Error::new(kind, text)))
     }
@@ -62,15 +64,15 @@ impl UnsyncedAppends {
         self.0.look(|state| state.is_settled(upto))
     }
 
-    /// Waits until nothing up to `upto` is on its way.
+    /// Waits until all appended entries up to `upto` are durable.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// The error of the failed sync.
     pub(crate) async fn settled(&self, upto: LogIndex) -> io::Result<()> {
         if self.is_settled(upto) {
             return Ok(());
         }
-        // This holds the sender: the channel is never closed.
+        // `self` holds the sender, so the channel cannot close.
         let _ended = self.0.subscribe().until(|state| state.failed.is_some() || state.is_settled(upto)).await;
         if self.is_settled(upto) { Ok(()) } else { self.check() }
     }
@@ -99,7 +101,7 @@ mod tests {
             async move { unsynced.settled(6).await }
         });
         unsynced.end(5, Ok(()));
-        waits.await.expect("no panic").expect("it is durable");
+        waits.await.expect("no panic").expect("the sync succeeded");
         assert!(settles(&unsynced, 7).await.is_none());
     }
 
@@ -108,9 +110,11 @@ mod tests {
         let unsynced = UnsyncedAppends::default();
         unsynced.begin(5);
         unsynced.end(5, Err(io::Error::from(io::ErrorKind::StorageFull)));
-        let error = settles(&unsynced, 5).await.expect("it does not wait").expect_err("it failed");
+        let error = settles(&unsynced, 5).await.expect("the wait ends at once").expect_err("the sync failed");
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(unsynced.check().is_err());
         assert!(matches!(settles(&unsynced, 4).await, Some(Ok(()))));
     }
 }
+
+//~ settled>wait_durable is_settled>is_durable settles>try_wait what_is_before_the_first_on_its_way_is_settled>entries_before_the_first_pending_append_are_durable what_failed_never_settles>failed_append_never_becomes_durable

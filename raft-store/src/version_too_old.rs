@@ -1,13 +1,14 @@
-//! A program that is too old for what the others do goes no further, and lives on: what it has it serves.
+//! Detects that this release is too old for the cluster. The node then stops applying entries, but keeps serving its
+//! last state.
 
 use std::sync::{Arc, OnceLock};
 
 use autoradio_machine::{Command, Level, Machine, Rules};
 
-/// Why this node applies nothing more, once it is so. Clones are one.
+/// Records why this node has stopped applying entries, if it has. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct Outdated {
-    /// The newest feature level that this program follows.
+    /// The highest feature level that this release supports.
     pub(crate) known: Level,
     reason: Arc<OnceLock<String>>,
 }
@@ -17,7 +18,7 @@ impl Outdated {
         Self { known, reason: Arc::default() }
     }
 
-    /// Notes the reason, and says it once.
+    /// Stores and logs the reason. Later calls do nothing.
     pub(crate) fn set(&self, reason: String) {
         if self.reason.set(reason.clone()).is_ok() {
             tracing::error!("{reason}");
@@ -28,18 +29,18 @@ impl Outdated {
         self.reason.get().map(String::as_str)
     }
 
-    /// Whether this program can follow a cluster whose state is this.
+    /// Checks that this release supports the feature level of `machine`.
     ///
     /// # Errors
-    /// Why not, and what to do.
+    /// A message that tells the operator to upgrade.
     pub(crate) fn check(&self, machine: &Machine) -> Result<(), String> {
         self.follows(machine.level())
     }
 
-    /// Reads a command.
+    /// Decodes a command from the log.
     ///
     /// # Errors
-    /// Where a later version proposed it: entries have checksums, so that nothing else makes one that cannot be read.
+    /// The command needs a newer release. Entries have checksums, so a decoding failure can have no other cause.
     pub(crate) fn read(&self, command: &[u8]) -> Result<(Rules, Command), String> {
         let (rules, command) = Command::decode_logged(command).map_err(|error| too_old(&error.to_string()))?;
         match &command {
@@ -55,13 +56,15 @@ impl Outdated {
         if level <= known {
             return Ok(());
         }
-        Err(too_old(&format!("the cluster is at feature level {level}, and this version knows {known}")))
+        Err(too_old(&format!("the cluster is at feature level {level}, but this version supports only level {known}")))
     }
 }
 
 fn too_old(why: &str) -> String {
     format!(
-        "this node runs a version of autoradio that is too old: {why}. Install the one that the other nodes run; until then \
-         it serves what it knows of, and learns of no changes"
+        "this node's version of autoradio is too old: {why}. Install the version that the other nodes run. Until then, \
+        this node serves its last known configuration and receives no changes"
     )
 }
+
+//~ Outdated>VersionGuard follows>check_level

@@ -1,4 +1,4 @@
-//! The votes that this node has asked for: whose it has, and who may still be writing his to a slow disk.
+//! Tracks this node's vote requests: which were granted, and which voters may still be writing to a slow disk.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,15 +9,15 @@ use crate::{
     types::Vote,
 };
 
-/// A term, and who wants to lead in it. Of two in one term the one with the higher id goes before, as openraft has it.
+/// A term and a candidate in it. As in openraft, the higher node id wins within a term.
 pub(crate) type Ballot = (u64, NodeId);
 
-/// Whose vote it is.
+/// The term and candidate of a vote.
 pub(crate) fn ballot(vote: &Vote) -> Ballot {
     (vote.leader_id.term, vote.leader_id.voted_for().unwrap_or_default())
 }
 
-/// Those of this node's last candidacy. Clones are one.
+/// The vote requests of this node's latest election. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Votes(Arc<Mutex<Inner>>);
 
@@ -28,7 +28,7 @@ struct Inner {
     granted: BTreeSet<NodeId>,
 }
 
-/// A vote that was asked for; it is awaited until this is dropped.
+/// Guard for a vote request. The request counts as pending until the guard is dropped.
 pub(crate) struct Awaited {
     votes: Votes,
     term: u64,
@@ -37,10 +37,10 @@ pub(crate) struct Awaited {
 
 impl Votes {
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().expect("nothing panics while it holds the votes")
+        self.0.lock().expect("the votes lock is not poisoned")
     }
 
-    /// A node is asked for its vote.
+    /// Registers a vote request to `voter`.
     pub(crate) fn ask(&self, term: u64, of: NodeId) -> Awaited {
         let mut inner = self.inner();
         if term > inner.term {
@@ -52,12 +52,12 @@ impl Votes {
         Awaited { votes: self.clone(), term, of }
     }
 
-    /// Who was asked, and has not answered.
+    /// The voters that have not responded yet.
     pub(crate) fn awaited(&self) -> BTreeSet<NodeId> {
         self.inner().awaited.clone()
     }
 
-    /// The term of the last candidacy, and who has voted for it.
+    /// The term of the latest election, and the voters that granted their vote.
     pub(crate) fn granted(&self) -> (u64, BTreeSet<NodeId>) {
         let inner = self.inner();
         (inner.term, inner.granted.clone())
@@ -65,7 +65,7 @@ impl Votes {
 }
 
 impl Awaited {
-    /// It was given, or refused.
+    /// Records the voter's response.
     pub(crate) fn end(self, is_granted: bool) {
         let mut inner = self.votes.inner();
         if is_granted && inner.term == self.term {
@@ -101,3 +101,5 @@ mod tests {
         assert_eq!((votes.granted(), votes.awaited()), ((5, BTreeSet::new()), BTreeSet::new()));
     }
 }
+
+//~ Awaited>PendingVote awaited>pending ask>begin_request of>voter end>complete only_those_of_the_last_candidacy_count>only_votes_of_the_latest_election_count

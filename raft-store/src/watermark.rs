@@ -1,8 +1,8 @@
-//! The durable watermark: a small file (`witness`) beside the log that says up to where the log was durable once.
+//! The durable watermark: a small file (`witness`) next to the log that records how much of the log has been durable.
 //!
-//! sled takes a damaged place for the end of what was written, and drops what comes after it without a word. A node that
-//! forgot entries or a vote must not take part any more, so what sled gives is compared with the witness. It is written
-//! after each commit and not synced: it may be older than the log, never newer.
+//! sled treats corruption as the end of its data, and silently drops everything after it. A node that forgot entries or
+//! a vote must not rejoin, so the log is compared with the watermark at startup. The watermark is written after each
+//! sync but is not synced itself. It may therefore be behind the log, but never ahead.
 
 use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
@@ -14,12 +14,12 @@ use crate::{
 };
 
 const FORMAT: u8 = 1;
-/// Two places, written in turn: a power failure may tear the one that is being written.
+/// The offsets of two slots that are written alternately, because a power failure may tear the slot being written.
 const PLACES: [u64; 2] = [0, 4096];
 const PLACE_BYTES: usize = 256;
 const CHECKSUM_BYTES: usize = 4;
 
-/// What was durable once.
+/// The contents of a slot: the latest vote and entry that were durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seen {
     turn: u64,
@@ -29,7 +29,7 @@ pub(crate) struct Seen {
     pub(crate) last: Option<LogId>,
 }
 
-/// The file, open.
+/// The open watermark file.
 #[derive(Debug)]
 pub(crate) struct Watermark {
     file: File,
@@ -37,7 +37,7 @@ pub(crate) struct Watermark {
 }
 
 impl Watermark {
-    /// Opens it, or makes it where there is none; says nothing where neither place can be read.
+    /// Opens or creates the file. If neither slot is readable, the watermark starts empty.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let made = path.exists();
         if !made {
@@ -47,24 +47,24 @@ impl Watermark {
         let read = PLACES.iter().filter_map(|place| read(&file, *place));
         let seen = read.max_by_key(|seen| seen.turn).unwrap_or_default();
         if made && seen.turn == 0 {
-            tracing::warn!(file = %path.display(), "the log's witness cannot be read; a new one is begun");
+            tracing::warn!(file = %path.display(), "the log's watermark file is unreadable; starting a new one");
         }
         Ok(Self { file, seen })
     }
 
-    /// What it says.
+    /// The current watermark.
     pub(crate) fn seen(&self) -> &Seen {
         &self.seen
     }
 
-    /// Notes what is durable now; `None` leaves what was noted before.
+    /// Records a durable vote or entry. `None` keeps the previous value.
     pub(crate) fn note(&mut self, vote: Option<Vote>, last: Option<LogId>) -> io::Result<()> {
         self.seen.vote = vote.or(self.seen.vote);
         self.seen.last = last.or(self.seen.last);
         self.write()
     }
 
-    /// Forgets entries, which are about to be removed, and is durable when it returns.
+    /// Clears the entry watermark before the log is truncated. The change is durable when this returns.
     pub(crate) fn forget_entries(&mut self) -> io::Result<()> {
         self.seen.last = None;
         self.write()?;
@@ -122,3 +122,5 @@ mod tests {
         assert_eq!((seen.vote, seen.last), (Some(Vote::new(3, u64::MAX)), None));
     }
 }
+
+//~ Seen>WatermarkRecord seen>record PLACES>SLOT_OFFSETS PLACE_BYTES>SLOT_BYTES place>offset note>advance made>existed sound>is_valid witness>watermark it_comes_back_with_the_newest_and_a_torn_place_gives_the_one_before>newest_slot_wins_and_torn_slot_falls_back

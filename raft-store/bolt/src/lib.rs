@@ -1,11 +1,14 @@
-//! bbolt databases (<https://github.com/etcd-io/bbolt>), which etcd's snapshots are: written in one go from pairs that are
-//! sorted already, and read without trusting a byte.
+//! Writes and reads bbolt databases (<https://github.com/etcd-io/bbolt>), the file format of etcd snapshots.
 //!
-//! A file is pages of one size. The first two are *metas*, of which the valid one with the higher transaction counts; it
-//! names the root. Buckets are trees: leaf pages hold pairs, branch pages the first key of each page below. What is larger
-//! than a page takes the pages behind it, too (*overflow*). The value of a pair may be a bucket.
+//! [`Writer`] produces a whole database in one pass from sorted key-value pairs. [`Reader`] reads one from untrusted
+//! bytes.
 //!
-//! Pure: no files, no clock.
+//! A file consists of pages of equal size. The first two are *meta pages*. The valid one with the higher transaction id
+//! points to the root page. Each bucket is a B+ tree: leaf pages hold key-value pairs, and branch pages hold the first
+//! key of each child page. Data that does not fit into one page continues on the following pages (*overflow*). A value
+//! may itself be a bucket.
+//!
+//! The crate does no IO and reads no clock.
 
 mod page;
 mod reader;

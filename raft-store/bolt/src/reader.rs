@@ -1,39 +1,39 @@
-//! A database from bytes that may be anybody's: every number is looked at before it is followed, and no page more often than
-//! there are pages.
+//! Reads a database from untrusted bytes. Every offset is bounds-checked, and a traversal visits at most as many pages
+//! as the file has.
 
 use crate::page::{
     BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEAD_BYTES, IS_BUCKET, LEAF, MAGIC, META_BYTES, VERSION, checksum,
 };
 
-/// Page sizes that there are: those of the systems that databases are written on.
+/// The accepted page sizes. bbolt uses the page size of the system that wrote the database.
 const PAGE_BYTES: [usize; 7] = [1 << 10, 2 << 10, 4 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10];
 
-/// Levels of a tree: with two children a page, more than there can be pages.
+/// The maximum tree depth. Even with two children per branch, a deeper tree would need more pages than can exist.
 const LEVELS_MAX: usize = 64;
 
-/// What is wrong with a database.
+/// Why a database cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// Not one at all, or both of its heads are damaged.
-    #[error("it is no bbolt database")]
+    /// The file is not a bbolt database, or both of its meta pages are corrupt.
+    #[error("not a bbolt database")]
     Foreign,
-    /// Its end is missing.
-    #[error("it is cut off: {found} of {wanted} bytes are there")]
+    /// The file is shorter than its meta page says.
+    #[error("the database is truncated: {found} of {wanted} bytes are present")]
     CutOff {
-        /// What is there.
+        /// The actual size in bytes.
         found: u64,
-        /// What should be.
+        /// The expected size in bytes.
         wanted: u64,
     },
-    /// A page is not what it should be.
-    #[error("its page {page} is damaged")]
+    /// A page has invalid contents.
+    #[error("database page {page} is corrupt")]
     Page {
-        /// The page.
+        /// The number of the corrupt page.
         page: u64,
     },
 }
 
-/// A database to read.
+/// A read-only view of a database in memory.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     file: &'a [u8],
@@ -43,7 +43,7 @@ pub struct Reader<'a> {
     transaction: u64,
 }
 
-/// A bucket of a database.
+/// A named collection of key-value pairs in a database.
 #[derive(Clone, Copy, Debug)]
 pub struct Bucket<'a> {
     reader: Reader<'a>,
@@ -52,14 +52,14 @@ pub struct Bucket<'a> {
 
 #[derive(Clone, Copy, Debug)]
 struct Page<'a> {
-    /// For who is told of damage.
+    /// Used only in error messages.
     number: u64,
     bytes: &'a [u8],
     is_leaf: bool,
     count: usize,
 }
 
-/// A pair of a leaf.
+/// A key-value pair in a leaf page.
 struct Element<'a> {
     flags: u32,
     key: &'a [u8],
@@ -82,18 +82,18 @@ fn usize_at(bytes: &[u8], at: usize) -> Option<usize> {
     usize::try_from(u32_at(bytes, at)?).ok()
 }
 
-/// So many bytes from a place on.
+/// The `length` bytes at offset `at`, if they are in bounds.
 fn piece(bytes: &[u8], at: usize, length: usize) -> Option<&[u8]> {
     bytes.get(at..at.checked_add(length)?)
 }
 
 impl<'a> Reader<'a> {
-    /// Reads the head of a database; what is behind its last page is left alone.
+    /// Reads the meta pages of a database. Any bytes after the last page are ignored.
     ///
     /// # Errors
-    /// [`Damage`].
+    /// [`BoltError`] if neither meta page is valid or the file is truncated.
     pub fn new(file: &'a [u8]) -> Result<Self, Damage> {
-        // The second meta is a page behind the first, which may be damaged and not say how large a page is.
+        // The second meta page starts one page into the file. The first may be corrupt, so try every page size.
         let places = std::iter::once(0).chain(PAGE_BYTES);
         let metas = places.filter_map(|at| Self::meta(file, at));
         let reader = metas.max_by_key(|reader| reader.transaction).ok_or(Damage::Foreign)?;
@@ -113,22 +113,22 @@ impl<'a> Reader<'a> {
         is_one.then_some(Self { file, page_bytes, root, pages, transaction })
     }
 
-    /// The transaction that wrote it last.
+    /// The id of the last transaction that wrote the database.
     #[must_use]
     pub fn transaction(&self) -> u64 {
         self.transaction
     }
 
-    /// The bytes of all its pages.
+    /// The total size of all pages.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.pages * self.page_bytes as u64
     }
 
-    /// A bucket by its name, if there is one.
+    /// Looks up a top-level bucket by name.
     ///
     /// # Errors
-    /// [`Damage`].
+    /// [`BoltError`] if a page is corrupt.
     pub fn bucket(&self, name: &str) -> Result<Option<Bucket<'a>>, Damage> {
         let root = Bucket { reader: *self, root: self.page(self.root)? };
         for element in root.elements() {
@@ -166,7 +166,7 @@ impl<'a> Page<'a> {
         (is_leaf || kind & BRANCH != 0).then_some(Self { number, bytes, is_leaf, count })
     }
 
-    /// A pair, where this is a leaf.
+    /// The pair at `index` of a leaf page.
     fn element(&self, index: usize) -> Option<Element<'a>> {
         let at = HEAD_BYTES + index * ELEMENT_BYTES;
         let field = |place| usize_at(self.bytes, at + place);
@@ -175,14 +175,14 @@ impl<'a> Page<'a> {
         Some(Element { flags: u32_at(self.bytes, at)?, key: key_bytes, value: piece(self.bytes, key_at + key, value)? })
     }
 
-    /// The page below, where this is a branch.
+    /// The child page number at `index` of a branch page.
     fn child(&self, index: usize) -> Option<u64> {
         u64_at(self.bytes, HEAD_BYTES + index * ELEMENT_BYTES + 8)
     }
 }
 
 impl<'a> Bucket<'a> {
-    /// Its pairs, by key; buckets in it are left out.
+    /// Iterates over the pairs in key order. Nested buckets are skipped.
     pub fn pairs(&self) -> impl Iterator<Item = Result<(&'a [u8], &'a [u8]), Damage>> + use<'a> {
         self.elements().filter_map(|element| match element {
             Ok(Element { flags, key, value }) => (flags & IS_BUCKET == 0).then_some(Ok((key, value))),
@@ -195,12 +195,12 @@ impl<'a> Bucket<'a> {
     }
 }
 
-/// Goes through a tree; after damage comes nothing.
+/// Depth-first iterator over a tree. It ends after the first error.
 struct Elements<'a> {
     reader: Reader<'a>,
-    /// Pages from the root down, each with the next of its elements.
+    /// The path from the root, with the index of the next element in each page.
     stack: Vec<(Page<'a>, usize)>,
-    /// Pages that may still be looked at: trees that hang in themselves end.
+    /// How many more pages may be visited. This ends the traversal of a cyclic tree.
     left: u64,
 }
 
@@ -236,3 +236,5 @@ impl<'a> Iterator for Elements<'a> {
         element
     }
 }
+
+//~ Damage>BoltError Foreign>NotBolt CutOff>Truncated piece>slice_at is_one>is_valid left>pages_left places>offsets place>offset

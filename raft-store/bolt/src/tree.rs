@@ -1,23 +1,23 @@
-//! A bucket on its way into a file: which pair comes into which page is known from the lengths alone, before anything is
+//! Lays out one bucket as a B+ tree. The layout is computed from key and value lengths alone, before anything is
 //! written.
 
 use std::ops::Range;
 
 use crate::page::{BRANCH, ELEMENT_BYTES, HEAD_BYTES, IS_BUCKET, LEAF, PAGE_BYTES, narrow, put_head};
 
-/// Pairs of a bucket, each key greater than the one before.
+/// The key-value pairs of a bucket, in strictly ascending key order.
 pub trait Sorted {
-    /// How many there are.
+    /// The number of pairs.
     fn count(&self) -> usize;
-    /// The lengths of a key and its value.
+    /// The lengths of the key and the value at `index`.
     fn lengths(&self, index: usize) -> (usize, usize);
-    /// Adds a key.
+    /// Appends the key at `index` to `out`.
     fn put_key(&self, index: usize, out: &mut Vec<u8>);
-    /// Adds a value.
+    /// Appends the value at `index` to `out`.
     fn put_value(&self, index: usize, out: &mut Vec<u8>);
 }
 
-/// Those of one bucket.
+/// The boxed contents of one bucket.
 pub type Pairs = Box<dyn Sorted + Send + Sync>;
 
 impl Sorted for Vec<(Vec<u8>, Vec<u8>)> {
@@ -38,12 +38,12 @@ impl Sorted for Vec<(Vec<u8>, Vec<u8>)> {
     }
 }
 
-/// A page to be.
+/// A planned page.
 struct Node {
     page: u64,
-    /// The first of its pairs, or of those below it.
+    /// Index of the first pair in this page or its subtree.
     pair: usize,
-    /// The first of its elements, among those of the level below.
+    /// Index of this page's first element: a pair for a leaf, or a node of the level below for a branch.
     element: usize,
     bytes: usize,
 }
@@ -54,7 +54,7 @@ impl Node {
     }
 }
 
-/// A bucket's pages: leaves first, the root last.
+/// The pages of a bucket, level by level: leaves first, the root last.
 pub(crate) struct Tree {
     pairs: Pairs,
     /// Whether the values are buckets.
@@ -63,27 +63,27 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// Its pages are numbered from `next` on, which moves behind them.
+    /// Plans the tree. Page numbers start at `next`, which is advanced past the last page.
     pub(crate) fn new(pairs: Pairs, of_buckets: bool, next: &mut u64) -> Self {
         let lengths = |pair| pairs.lengths(pair);
         let leaves = level(pairs.count(), 1, |pair| (pair, lengths(pair).0 + lengths(pair).1), next);
         let mut levels = vec![leaves];
         while let Some(below) = levels.last().filter(|level| level.len() > 1) {
             let child = |element: usize| (below[element].pair, lengths(below[element].pair).0);
-            // One child would do, but bbolt has at least two.
+            // bbolt gives every branch at least two children.
             let level = level(below.len(), 2, child, next);
             levels.push(level);
         }
         Self { pairs, of_buckets, levels }
     }
 
-    /// The page of the root.
+    /// The number of the root page.
     pub(crate) fn root(&self) -> u64 {
         self.levels.last().and_then(|level| level.first()).map_or(0, |root| root.page)
     }
 
-    /// The bytes of a page, its overflow among them, by its level and its place there; moves on to the next one. `None` behind
-    /// the last one.
+    /// Serializes the page at `cursor` (level, index), including its overflow pages, and advances the cursor. Returns
+    /// `None` after the last page.
     pub(crate) fn page(&self, place: &mut (usize, usize)) -> Option<Vec<u8>> {
         let (level, at) = *place;
         let nodes = self.levels.get(level)?;
@@ -100,7 +100,7 @@ impl Tree {
         let kind = if below.is_some() { BRANCH } else { LEAF };
         put_head(&mut out, node.page, kind, elements.len(), node.pages() - 1);
         let flags = if self.of_buckets { IS_BUCKET } else { 0 };
-        // How far an element's key is behind it.
+        // The offset from the current element to its key.
         let mut distance = elements.len() * ELEMENT_BYTES;
         for element in elements.clone() {
             let pair = below.map_or(element, |below| below[element].pair);
@@ -129,20 +129,21 @@ impl Tree {
     }
 }
 
-/// Shares elements out among pages of at least so many; `of` gives an element's first pair, and the bytes of its own.
+/// Distributes `count` elements over pages of at least `min_elements` each. `describe` returns an element's first pair
+/// and its size in bytes.
 fn level(count: usize, least: usize, of: impl Fn(usize) -> (usize, usize), next: &mut u64) -> Vec<Node> {
     let mut nodes = vec![Node { page: 0, pair: 0, element: 0, bytes: HEAD_BYTES }];
     for element in 0..count {
         let (pair, bytes) = of(element);
         let bytes = ELEMENT_BYTES + bytes;
-        let last = nodes.last_mut().expect("there is one from the beginning");
+        let last = nodes.last_mut().expect("the list starts with one node");
         if last.bytes + bytes > PAGE_BYTES && element - last.element >= least {
             nodes.push(Node { page: 0, pair, element, bytes: HEAD_BYTES + bytes });
         } else {
             last.bytes += bytes;
         }
     }
-    // What is left over comes to the page before, which may take another for it.
+    // Merge a last page with too few elements into the previous page, which may overflow as a result.
     if let [.., before, last] = &mut nodes[..]
         && count - last.element < least
     {
@@ -155,3 +156,5 @@ fn level(count: usize, least: usize, of: impl Fn(usize) -> (usize, usize), next:
     }
     nodes
 }
+
+//~ Sorted>SortedPairs place>cursor least>min_elements of>describe

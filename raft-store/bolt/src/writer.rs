@@ -1,4 +1,4 @@
-//! A database in one go, a page at a time.
+//! Writes a whole database in one pass, page by page.
 
 use crate::{
     page::{
@@ -7,27 +7,27 @@ use crate::{
     tree::{Pairs, Tree},
 };
 
-/// Metas, and as many transactions before the first: where a database begins.
+/// The number of meta pages. As in a new bbolt database, they have the transaction ids 0 and 1.
 const METAS: u64 = 2;
-/// Nothing is free.
+/// The free list follows the meta pages and is always empty.
 const FREELIST_PAGE: u64 = METAS;
 
-/// The pages of a database, in their order: an iterator, which makes each when it is asked for.
+/// An iterator over the pages of a database, in file order. Each page is serialized on demand.
 pub struct Writer {
     buckets: Vec<Tree>,
     root: Tree,
     pages: u64,
     metas_written: u64,
-    /// The bucket that is being written, and where in it.
+    /// The index of the bucket being written. The next field is the position within that bucket.
     bucket: usize,
     place: (usize, usize),
 }
 
 impl Writer {
-    /// The transaction that the file is of: who finds a higher one knows that another program has written since.
+    /// The transaction id of a written file. A higher id shows that another program has modified the file since.
     pub const TRANSACTION: u64 = METAS - 1;
 
-    /// A database of these buckets; names must be different.
+    /// Plans a database with these buckets. Their names must be unique.
     #[must_use]
     pub fn new(mut buckets: Vec<(&str, Pairs)>) -> Self {
         buckets.sort_by_key(|(name, _)| *name);
@@ -45,7 +45,7 @@ impl Writer {
         Self { buckets: trees, root, pages, metas_written: 0, bucket: 0, place: (0, 0) }
     }
 
-    /// The bytes of all pages.
+    /// The size of the whole file.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.pages * PAGE_BYTES as u64
@@ -54,7 +54,7 @@ impl Writer {
     fn meta(&self, number: u64) -> Vec<u8> {
         let mut meta = Vec::with_capacity(PAGE_BYTES);
         meta.extend([MAGIC, VERSION, narrow(PAGE_BYTES), 0].map(u32::to_le_bytes).as_flattened());
-        // The root's counter is 0; the number is the transaction's, too.
+        // The root's sequence counter is 0. The page number doubles as the transaction id.
         meta.extend([self.root.root(), 0, FREELIST_PAGE, self.pages, number].map(u64::to_le_bytes).as_flattened());
         debug_assert_eq!(meta.len(), META_BYTES);
         meta.extend(checksum(&meta).to_le_bytes());
@@ -92,3 +92,5 @@ impl Iterator for Writer {
         self.root.page(&mut self.place)
     }
 }
+
+//~ place>cursor

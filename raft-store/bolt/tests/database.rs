@@ -1,4 +1,4 @@
-//! What was written is read again, and no bytes make the reader panic. That etcd takes such files is tested where they are made.
+//! Round-trip and corruption tests. Compatibility with etcd is tested with the backup code that uses this crate.
 
 use autoradio_bolt::{Damage, Reader, Writer};
 use proptest::{collection::btree_map, prelude::*};
@@ -33,15 +33,15 @@ fn numbered(count: u32, value: usize) -> Pairs {
 #[test]
 fn many_pairs_large_ones_and_none_at_all_come_back() {
     let large = vec![(b"a".to_vec(), vec![1; 1_500_000]), (b"b".to_vec(), vec![]), (vec![b'c'; 9_000], vec![2; 4_096])];
-    // Long keys, of which branches take few: an odd one is left over on some level.
+    // Few long keys fit into a branch, so some level ends with a single leftover element.
     let long: Pairs = (0..=255).map(|first| ([vec![first], vec![0; 1_500]].concat(), vec![])).collect();
     let all = [("many", numbered(200_000, 5)), ("large", large), ("none", vec![]), ("long", long)];
     let file = write(all.to_vec());
     for (name, pairs) in all {
-        assert!(read(&file, name).expect("it is whole") == Some(pairs), "{name}");
+        assert!(read(&file, name).expect("the file is valid") == Some(pairs), "{name}");
     }
     assert_eq!(read(&file, "other"), Ok(None));
-    assert_eq!(Reader::new(&file).expect("it is whole").transaction(), Writer::TRANSACTION);
+    assert_eq!(Reader::new(&file).expect("the file is valid").transaction(), Writer::TRANSACTION);
 }
 
 #[test]
@@ -60,7 +60,8 @@ fn one_head_is_enough_and_an_end_that_is_missing_is_told() {
 #[test]
 fn a_tree_that_hangs_in_itself_ends() {
     let mut file = write(vec![("many", numbered(1_000, 5))]);
-    // Pages 3 and following are leaves, then comes their branch: each of its elements shall name it.
+    // Leaves start at page 3 and are followed by their branch. Make every child pointer of the branch point to the
+    // branch itself.
     let branch = (3..).find(|page| file[page * 4_096 + 8] == 1).expect("there are too many pairs for one page");
     let count = usize::from(file[branch * 4_096 + 10]);
     for element in 0..count {
@@ -81,7 +82,7 @@ proptest! {
     #[test]
     fn no_damage_makes_it_panic(changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..20)) {
         let mut file = write(vec![("a", numbered(400, 30)), ("b", numbered(3, 5_000))]);
-        // The heads have a checksum: what is behind them is of interest.
+        // The meta pages have checksums, so corrupt only the data pages.
         let behind = 3 * 4_096;
         for (place, byte) in changes {
             let place = behind + place.index(file.len() - behind);
@@ -92,3 +93,5 @@ proptest! {
         }
     }
 }
+
+//~ many_pairs_large_ones_and_none_at_all_come_back>many_large_and_empty_buckets_round_trip one_head_is_enough_and_an_end_that_is_missing_is_told>one_meta_page_suffices_and_truncation_is_reported a_tree_that_hangs_in_itself_ends>cyclic_tree_is_an_error what_was_written_is_read>random_pairs_round_trip no_damage_makes_it_panic>corruption_never_panics

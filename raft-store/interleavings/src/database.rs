@@ -1,4 +1,4 @@
-//! In place of the database.
+//! An in-memory replacement for the store's `database` module.
 
 use std::{
     io,
@@ -64,7 +64,7 @@ impl Database {
         })
     }
 
-    /// Cells are found one after the other, and others write meanwhile.
+    /// Yields before each cell, so that other threads can write during the scan.
     pub(crate) fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> io::Result<()> {
         let mut from = Bound::Included((tree, start.to_vec()));
         loop {
@@ -103,3 +103,5 @@ impl Database {
         Ok(())
     }
 }
+
+//~ Sync>DatabaseSyncer set_carried>set_checkpoint stands>is_live platter>disk

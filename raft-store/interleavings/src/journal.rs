@@ -1,4 +1,4 @@
-//! In place of the journal: files that take two frames each, so that they are written over all the time.
+//! An in-memory replacement for the store's `journal` module. Each file holds only two frames, so rotation is frequent.
 
 use std::{
     io,
@@ -31,7 +31,7 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Of a folder that is new.
+    /// Always opens an empty journal.
     pub(crate) fn open(_: &Path, _id: u64, _carried: u64) -> io::Result<(Self, Found)> {
         let journal = Self { platter: simulated_disk::find(), turn: 0, frames: 0 };
         Ok((journal, Found { frames: Vec::new(), last: 0, other: 0 }))
@@ -55,7 +55,7 @@ impl Journal {
         turn();
         let mut platter = self.platter.lock().expect("no panic");
         let file = &mut platter.files[self.turn];
-        // Writing over what there was.
+        // Overwrite the file's previous contents.
         file.truncate(self.frames);
         file.push((number, body.to_vec()));
         self.frames += 1;
@@ -64,3 +64,5 @@ impl Journal {
         Ok(())
     }
 }
+
+//~ Found>Recovery turn#1>active turn#3>rotate platter>disk

@@ -1,10 +1,12 @@
-//! Tests only: the shared state that all writes pass, as it is in `raft-store/src`, on locks, channels and threads that a
-//! scheduler steers (shuttle). Each scenario runs in thousands of orders; one in which everybody waits for somebody, or in
-//! which somebody is told what is not so, is a failure, and is printed so that it can be run again.
+//! Concurrency tests for the store's write path. Start with [`scenarios`].
 //!
-//! The files are taken in by their paths. What they name is found here: `crate::threads`, the database and the journal, and
-//! under the names of `tokio` and `autoradio_watched` this crate itself.
-#![allow(dead_code, unreachable_pub, reason = "what is taken in is made for another crate")]
+//! The modules of `raft-store/src` are compiled here against the locks, channels and threads of shuttle, which controls
+//! the scheduling. Each scenario runs in many interleavings. On a deadlock or a failed assertion, shuttle prints the
+//! schedule so that it can be replayed.
+//!
+//! The modules are included by path. This crate supplies replacements for their dependencies: `crate::threads`, the
+//! database and the journal. It also aliases itself as `tokio` and `autoradio_watched`.
+#![allow(dead_code, unreachable_pub, reason = "the included modules belong to another crate")]
 
 extern crate self as autoradio_watched;
 extern crate self as tokio;
@@ -28,7 +30,7 @@ mod memtable;
 mod panics;
 #[path = "../../src/proposals.rs"]
 mod proposals;
-// Its tests are looked for elsewhere.
+// rustfmt would look for this module's `tests` submodule in the wrong directory.
 #[rustfmt::skip]
 #[path = "../../src/journal_over_sled.rs"]
 mod journal_over_sled;
@@ -53,7 +55,7 @@ use error::{ConsensusError, StoreError};
 pub use task::spawn;
 pub use watched::{News, Watched};
 
-/// What the log says of a folder that cannot be used.
+/// Replaces the store's mapping of IO errors to `StoreError`.
 mod sled_folder {
     use std::{io, path::Path};
 
@@ -62,7 +64,7 @@ mod sled_folder {
     }
 }
 
-/// As in the store, without what openraft needs of it.
+/// The part of the store's `types` module that does not depend on openraft.
 mod types {
     use autoradio_machine::{Refusal, Response, Revision};
 
@@ -72,3 +74,5 @@ mod types {
         pub(crate) result: Result<Response, Refusal>,
     }
 }
+
+//~ fault>to_store_error

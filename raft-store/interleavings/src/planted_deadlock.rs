@@ -1,5 +1,5 @@
-//! A fault as it was: how a leader waited for its disk when it froze under ordinary writes. Planted, to show that the
-//! scheduler sees its kind.
+//! A deliberately faulty `UnsyncedAppends` that can deadlock a leader under ordinary writes. It proves that the
+//! scheduler detects this kind of bug.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use autoradio_machine::LogIndex;
 
 use crate::sync::watch;
 
-/// The first entry of each append that is on its way.
+/// The first log index of each append that is not durable yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnsyncedAppends(watch::Sender<BTreeSet<LogIndex>>);
 
@@ -28,7 +28,8 @@ impl UnsyncedAppends {
         });
     }
 
-    /// What `wait_for` gives is a guard, which lives as long as its name does: the next line waits for its own reader.
+    /// The bug: `_ended` keeps a read guard alive while `borrow` locks again. A writer that arrives in between blocks
+    /// both.
     pub(crate) async fn settled(&self, upto: LogIndex) -> bool {
         if is_settled(&self.0.borrow(), upto) {
             return true;
@@ -38,3 +39,5 @@ impl UnsyncedAppends {
         is_settled(&self.0.borrow(), upto)
     }
 }
+
+//~ settled>wait_durable is_settled>is_durable

@@ -1,4 +1,4 @@
-//! What is tried in all orders. Each is one run.
+//! The scenarios. One call of a function is one run, in the interleaving that the scheduler picks.
 
 use std::{
     io,
@@ -30,10 +30,10 @@ use crate::{
     unsynced_appends::UnsyncedAppends,
 };
 
-/// A limit that may be over at any moment.
+/// A timeout that may expire at any scheduling point.
 const SOON: Duration = Duration::ZERO;
 
-/// How far somebody has come: told to all runs of one scenario, and no point at which others have their turn.
+/// A progress counter that the threads of a scenario share. Accessing it is not a scheduling point.
 #[derive(Clone, Default)]
 struct Reached(Arc<AtomicU64>);
 
@@ -47,10 +47,10 @@ impl Reached {
     }
 }
 
-/// A leader appends, its disk syncs, and what is committed waits for the disk.
+/// A leader appends entries while its disk syncs them. Applying an entry must wait for its sync.
 ///
 /// # Panics
-/// Somebody is told too early, or never.
+/// If a waiter wakes too early or never.
 pub fn a_leader_waits_for_its_disk() {
     let (unsynced, durable) = (UnsyncedAppends::default(), Reached::default());
     let (to_disk, appends) = mpsc::channel();
@@ -64,10 +64,10 @@ pub fn a_leader_waits_for_its_disk() {
     let waiting: Vec<_> = (1..=3)
         .map(|first| {
             unsynced.begin(first);
-            to_disk.send(first).expect("the disk runs");
+            to_disk.send(first).expect("the disk thread is running");
             let (unsynced, durable) = (unsynced.clone(), durable.clone());
             spawn(async move {
-                unsynced.settled(first).await.expect("the disk is well");
+                unsynced.settled(first).await.expect("the sync succeeds");
                 assert!(durable.now() >= first, "{first} is applied before it is durable");
             })
         })
@@ -79,10 +79,10 @@ pub fn a_leader_waits_for_its_disk() {
     disk.join().expect("no panic");
 }
 
-/// The same with a disk that fails.
+/// A leader's sync fails while tasks wait for it.
 ///
 /// # Panics
-/// Somebody waits for ever, or is told that all is well.
+/// If a waiter blocks forever or does not receive the error.
 pub fn a_leader_whose_disk_fails_hears_of_it() {
     let unsynced = UnsyncedAppends::default();
     unsynced.begin(1);
@@ -100,10 +100,10 @@ pub fn a_leader_whose_disk_fails_hears_of_it() {
     disk.join().expect("no panic");
 }
 
-/// [`a_leader_waits_for_its_disk`] with the code that froze.
+/// Like [`a_leader_waits_for_its_disk`], but with the deliberately faulty implementation.
 ///
 /// # Panics
-/// In some orders: that is what is to be shown.
+/// In the interleavings that deadlock. The test expects this.
 pub fn a_leader_waits_for_its_disk_as_before() {
     let unsynced = planted_deadlock::UnsyncedAppends::default();
     unsynced.begin(1);
@@ -115,59 +115,59 @@ pub fn a_leader_waits_for_its_disk_as_before() {
     disk.join().expect("no panic");
 }
 
-/// The log's disk: one writes and removes, another reads, the flusher syncs, the carrier carries, and power may fail at any
-/// moment.
+/// A writer, a reader, the flusher and the checkpointer use the log's disk concurrently. After each sync, the scenario
+/// checks what a power failure would leave.
 ///
 /// # Panics
-/// Something that was acknowledged is not found, or would not be after a power failure; somebody waits for ever.
+/// On a deadlock, or if a synced write is unreadable or would not survive a power failure.
 pub fn the_log_is_written_carried_and_read() {
     const LAST: u8 = 7;
     const VOTE: &[u8] = b"vote";
-    /// Enough for the carrier to come to its end, where it is its turn.
+    /// Enough scheduling points for a checkpoint to finish, if the scheduler favours its thread.
     const TURNS: u32 = 12;
     let vote = |number: u8| (VOTE.to_vec(), Some(vec![number]));
     let platter = simulated_disk::put_in();
-    let (disk, flusher) = SledDisk::open(Path::new("log"), true).expect("it is new");
+    let (disk, flusher) = SledDisk::open(Path::new("log"), true).expect("a new disk opens");
     let (disk, synced) = (Arc::new(disk), Reached::default());
     let reader = {
         let (disk, synced) = (disk.clone(), synced.clone());
         thread::spawn(move || {
             for _ in 0..3 {
                 let sure = synced.now();
-                let last = disk.last_key(Tree::Log).expect("it is read").map_or(0, |key| u64::from(key[0]));
-                assert!(last >= sure, "entry {sure} is the last, not {last}");
+                let last = disk.last_key(Tree::Log).expect("the read succeeds").map_or(0, |key| u64::from(key[0]));
+                assert!(last >= sure, "entry {sure} is synced, but the log ends at {last}");
                 let mut found = Vec::new();
                 let mut visit = |key: &[u8], _: &[u8]| {
                     found.push(key[0]);
                     Ok(ControlFlow::Continue(()))
                 };
-                disk.scan(Tree::Log, &[2], &[LAST + 1], &mut visit).expect("it is read");
-                assert!(found.iter().copied().eq(2..2 + found.len() as u8), "a gap, or a doubled entry: {found:?}");
+                disk.scan(Tree::Log, &[2], &[LAST + 1], &mut visit).expect("the scan succeeds");
+                assert!(found.iter().copied().eq(2..2 + found.len() as u8), "missing or duplicate entry: {found:?}");
                 assert!(found.last().copied().map_or(1, u64::from) >= sure.max(1), "{sure} is missing: {found:?}");
             }
         })
     };
     for entry in 1..=LAST {
-        // The first file has more than the others: while it is carried the next one grows.
+        // Make the first journal file larger, so that the second file grows during its checkpoint.
         let bytes = if entry <= 2 { 64 } else { 1 };
-        disk.write(Tree::Log, vec![(vec![entry], Some(vec![entry; bytes]))]).expect("it is written");
+        disk.write(Tree::Log, vec![(vec![entry], Some(vec![entry; bytes]))]).expect("the write succeeds");
         if entry == 3 {
-            disk.write(Tree::Log, vec![(vec![1], None)]).expect("it is removed");
+            disk.write(Tree::Log, vec![(vec![1], None)]).expect("the removal succeeds");
         }
-        disk.write(Tree::Marks, vec![vote(entry)]).expect("it is written");
+        disk.write(Tree::Marks, vec![vote(entry)]).expect("the write succeeds");
         let (sender, told) = mpsc::channel();
-        disk.sync(Box::new(move |result| sender.send(result).expect("it is waited for")));
-        told.recv().expect("it is told").expect("the disk is well");
+        disk.sync(Box::new(move |result| sender.send(result).expect("the receiver is alive")));
+        told.recv().expect("the callback runs").expect("the sync succeeds");
         synced.set(entry.into());
-        // One that nobody was told of yet stands in the place of the one that was given.
-        disk.write(Tree::Marks, vec![vote(entry + 1)]).expect("it is written");
+        // Overwrite the synced vote with an unsynced one.
+        disk.write(Tree::Marks, vec![vote(entry + 1)]).expect("the write succeeds");
         (0..TURNS).for_each(|_| turn());
         for left in platter.lock().expect("no panic").left() {
             let entries = left.keys().filter(|(tree, _)| *tree == Tree::Log).map(|(_, key)| key[0]);
             let first = if entry < 3 { 1 } else { 2 };
             assert!(entries.eq(first..=entry), "after a power failure at {entry}: {left:?}");
             let kept = left.get(&(Tree::Marks, VOTE.to_vec())).map_or(0, |vote| vote[0]);
-            assert!(kept >= entry, "after a power failure vote {entry} is forgotten: {left:?}");
+            assert!(kept >= entry, "a power failure loses vote {entry}: {left:?}");
         }
     }
     reader.join().expect("no panic");
@@ -175,10 +175,10 @@ pub fn the_log_is_written_carried_and_read() {
     flusher.join().expect("no panic");
 }
 
-/// Some propose, one gives up at any moment, and one wants no entry to be on its way.
+/// Three tasks propose commands, and one of them may time out at any point. A fourth task pauses the batcher.
 ///
 /// # Panics
-/// A proposal is carried out twice, or not at all though its proposer was told so; somebody waits for ever.
+/// On a deadlock, or if a command is written twice or is acknowledged without being written.
 pub fn proposals_share_entries() {
     let (vitals, entries) = (CriticalTasks::default(), Arc::new(std::sync::Mutex::new(Vec::<Bytes>::new())));
     let (written, under_way) = (entries.clone(), Reached::default());
@@ -207,22 +207,22 @@ pub fn proposals_share_entries() {
         spawn(async move {
             let _held = proposals.hold().await;
             crate::task::yield_now().await;
-            assert_eq!(under_way.now(), 0, "an entry is on its way");
+            assert_eq!(under_way.now(), 0, "an entry is in flight during the pause");
         })
     };
     block_on(holder).expect("no panic");
     for proposer in proposers {
         let (command, told) = block_on(proposer).expect("no panic");
         let times = entries.lock().expect("no panic").iter().filter(|entry| **entry == command).count();
-        assert!(times == 1 || (times == 0 && !told), "{command} is there {times} times, and told: {told}");
+        assert!(times == 1 || (times == 0 && !told), "{command} was written {times} times; acknowledged: {told}");
         assert!(told || command == "b");
     }
 }
 
-/// Readers share rounds while somebody writes.
+/// Readers share read-index rounds while the commit index advances.
 ///
 /// # Panics
-/// Somebody may read from before he asked; somebody waits for ever.
+/// On a deadlock, or if a reader gets an index that is older than its request.
 pub fn reads_share_rounds() {
     let (vitals, committed) = (CriticalTasks::default(), Reached::default());
     let leader = committed.clone();
@@ -254,10 +254,10 @@ pub fn reads_share_rounds() {
     }
 }
 
-/// Some wait until entries are applied, and the consensus ends in between.
+/// Tasks wait for entries to be applied, and the consensus stops before it reaches all of them.
 ///
 /// # Panics
-/// Somebody is told too early, or never.
+/// If a waiter wakes too early or never.
 pub fn who_waits_for_an_entry_is_told() {
     let applied = Applied::default();
     let waiting: Vec<_> = (1..=4)
@@ -274,7 +274,9 @@ pub fn who_waits_for_an_entry_is_told() {
     for waits in waiting {
         let (index, told, reached) = block_on(waits).expect("no panic");
         assert!(!told || reached >= index, "{index} is not applied yet");
-        assert!(told || index > 1, "the first was applied long before the end");
+        assert!(told || index > 1, "entry 1 was applied before the shutdown");
     }
     machine.join().expect("no panic");
 }
+
+//~ Reached>Progress told#0>sync_result told#2>acknowledged told#5>is_applied sure>last_synced under_way>in_flight vitals>critical_tasks platter>simulated a_leader_whose_disk_fails_hears_of_it>sync_failure_reaches_waiters a_leader_waits_for_its_disk_as_before>leader_waits_with_planted_deadlock the_log_is_written_carried_and_read>concurrent_write_checkpoint_and_read who_waits_for_an_entry_is_told>applied_index_wakes_waiters

@@ -1,6 +1,6 @@
-//! In place of tokio's tasks.
+//! Replaces `tokio::task`.
 
-/// Runs a future beside others.
+/// Spawns a task on shuttle's executor.
 pub fn spawn<F>(future: F) -> shuttle::future::JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
@@ -9,7 +9,7 @@ where
     shuttle::future::spawn(future)
 }
 
-/// Lets others have their turn.
+/// Yields to the scheduler.
 pub async fn yield_now() {
     shuttle::future::yield_now().await;
 }

@@ -1,11 +1,13 @@
-//! In place of the system's locks, channels and threads.
+//! Replaces the store's `threads` module with shuttle's locks, channels and threads.
 
 pub(crate) use shuttle::{
     sync::{Mutex, MutexGuard, atomic, mpsc},
     thread,
 };
 
-/// A moment at which another may have its turn.
+/// Gives the scheduler a chance to switch threads.
 pub(crate) fn turn() {
     atomic::AtomicBool::new(false).load(atomic::Ordering::SeqCst);
 }
+
+//~ turn>scheduling_point

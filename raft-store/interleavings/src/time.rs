@@ -1,24 +1,24 @@
-//! In place of tokio's time: nobody knows how long anything takes.
+//! Replaces `tokio::time`. There is no clock: a timeout expires after a random number of polls.
 
 use std::{pin::pin, time::Duration};
 
 pub use real_tokio::time::Instant;
 use shuttle::rand::{Rng, thread_rng};
 
-/// As a limit it is never over.
+/// A timeout that never expires.
 pub const NEVER: Duration = Duration::MAX;
 
-/// How many turns of others a limit lasts at most.
+/// The most polls that a timeout can last.
 const TURNS_MAX: u32 = 12;
 
-/// The time was over.
+/// The timeout expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Elapsed;
 
-/// Waits for a future for any number of turns, unless the limit is [`NEVER`].
+/// Polls a future a random number of times, or until it completes if the timeout is [`NEVER`].
 ///
 /// # Errors
-/// The time was over first.
+/// The timeout expired first.
 pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output, Elapsed> {
     if limit == NEVER {
         return Ok(future.await);
@@ -35,3 +35,5 @@ pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output,
     })
     .await
 }
+
+//~ TURNS_MAX>POLLS_MAX turns>polls

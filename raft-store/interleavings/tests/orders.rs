@@ -1,5 +1,5 @@
-//! Each scenario in thousands of orders, by chance and by priorities (which find what takes few, but unlikely, changes of
-//! turn). What fails prints its schedule: `shuttle::replay` runs it again.
+//! Runs each scenario under a random scheduler and a PCT scheduler. PCT finds bugs that need a few unlikely thread
+//! switches. A failure prints its schedule, which `shuttle::replay` can run again.
 #![allow(missing_docs)]
 
 use autoradio_interleavings::scenarios;
@@ -8,15 +8,15 @@ use shuttle::{
     scheduler::{PctScheduler, RandomScheduler},
 };
 
-/// Orders of each kind: each planted fault was found within a hundred.
+/// Runs per scheduler. Every planted bug was found within 100 runs.
 const ORDERS: usize = 400;
 
-/// Changes of priority in an order: each known deadlock takes two.
+/// The PCT bug depth. Each known deadlock needs two priority changes.
 const CHANGES: usize = 3;
 
 fn try_orders(scenario: fn()) {
     let mut config = Config::new();
-    // Messages are formatted, and frames written, on these stacks.
+    // The default stack is too small for formatting messages and encoding frames.
     config.stack_size = 256 * 1024;
     Runner::new(RandomScheduler::new(ORDERS), config.clone()).run(scenario);
     Runner::new(PctScheduler::new(CHANGES, ORDERS), config).run(scenario);
@@ -32,7 +32,7 @@ fn a_leader_whose_disk_fails_hears_of_it() {
     try_orders(scenarios::a_leader_whose_disk_fails_hears_of_it);
 }
 
-/// The leader froze for good under ordinary writes.
+/// Shows that the scheduler detects a deadlock that can freeze a leader under ordinary writes.
 #[test]
 #[should_panic(expected = "already holds")]
 fn the_code_that_froze_is_seen_to_freeze() {
@@ -58,3 +58,5 @@ fn reads_share_rounds() {
 fn who_waits_for_an_entry_is_told() {
     try_orders(scenarios::who_waits_for_an_entry_is_told);
 }
+
+//~ ORDERS>ITERATIONS CHANGES>PCT_DEPTH try_orders>explore a_leader_whose_disk_fails_hears_of_it#0>sync_failure_reaches_waiters the_code_that_froze_is_seen_to_freeze>planted_deadlock_is_detected the_log_is_written_carried_and_read#0>concurrent_write_checkpoint_and_read who_waits_for_an_entry_is_told#0>applied_index_wakes_waiters

@@ -1,4 +1,4 @@
-//! openraft's own suite over our log and state machine.
+//! Runs openraft's storage test suite against our log and state machine.
 
 use std::sync::Arc;
 
@@ -35,3 +35,5 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Bui
 fn openrafts_suite_passes() {
     Suite::test_all(Builder).expect("the suite passes");
 }
+
+//~ Nobody>NoopObserver

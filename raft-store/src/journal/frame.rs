@@ -1,30 +1,30 @@
-//! Frames: what one sync makes durable, with a number and a checksum, as bytes of a file.
+//! The encoding of journal frames. A frame holds the writes of one sync.
 //!
-//! `id u64 | number u64 | length u32 | crc32c u32 | body | zeros up to a multiple of 8`, numbers in little-endian order. The
-//! checksum is of all that comes before it, and of the body. The id is the journal's own, drawn when it was made, so that
-//! nobody who writes values can write a frame.
+//! The layout is `id u64 | number u64 | length u32 | crc32c u32 | body | zero padding to a multiple of 8`, in
+//! little-endian order. The checksum covers the preceding fields and the body. The id is chosen at random when the
+//! journal is created, so that a client cannot forge a frame inside a value.
 
-/// Where frames begin: at multiples of this.
+/// Frames start at multiples of this many bytes.
 const ALIGN: usize = 8;
 const CHECKED_BYTES: usize = 20;
 const HEAD_BYTES: usize = 24;
 
-/// A frame that was found in a file.
+/// A frame that was read from a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Frame {
-    /// They are numbered one by one, across files.
+    /// Frame numbers are consecutive across both files.
     pub(crate) number: u64,
     pub(crate) body: Vec<u8>,
-    /// Where the next one belongs.
+    /// The file offset just past this frame.
     pub(crate) end: usize,
 }
 
-/// How long a frame with such a body is.
+/// The encoded size of a frame with this body.
 pub(crate) fn length(body: &[u8]) -> usize {
     (HEAD_BYTES + body.len()).next_multiple_of(ALIGN)
 }
 
-/// A frame's bytes; `None` where the body is longer than a frame can be.
+/// Encodes a frame. Returns `None` if the body's length does not fit into a `u32`.
 pub(crate) fn encode(id: u64, number: u64, body: &[u8]) -> Option<Vec<u8>> {
     let body_length = u32::try_from(body.len()).ok()?;
     let mut bytes = Vec::with_capacity(length(body));
@@ -37,8 +37,8 @@ pub(crate) fn encode(id: u64, number: u64, body: &[u8]) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// All frames of `id` in a file's bytes, in their order there. What is between them (a torn frame, rot, what is left of the
-/// file's earlier use) is passed over: whether a number is missing is seen by who knows which are needed.
+/// Returns all valid frames of journal `id`, in file order. Torn frames, corruption and remains of older frames are
+/// skipped. The caller must check the numbers for gaps.
 pub(crate) fn find(id: u64, bytes: &[u8]) -> Vec<Frame> {
     let (mut found, mut at) = (Vec::new(), 0);
     while at < bytes.len() {
@@ -89,7 +89,7 @@ mod tests {
         let found = find(ID, &bytes);
         assert_eq!(found.iter().map(|f| f.body.as_slice()).collect::<Vec<_>>(), [&b"one"[..], b"", b"three three"]);
         assert_eq!((numbers(&bytes), found[2].end), (vec![1, 2, 3], used));
-        assert!(find(ID + 1, &bytes).is_empty(), "another journal's");
+        assert!(find(ID + 1, &bytes).is_empty(), "frames of another journal are ignored");
     }
 
     #[test]
@@ -115,7 +115,9 @@ mod tests {
         let inner = encode(ID + 1, 9, b"x").unwrap();
         let bytes = file(&[&inner, b"two"]);
         assert_eq!(numbers(&bytes), [1, 2]);
-        // Its own frame torn away around it.
+        // The embedded frame is ignored even without the frame around it.
         assert!(numbers(&bytes[HEAD_BYTES..HEAD_BYTES + inner.len()]).is_empty());
     }
 }
+
+//~ HEAD_BYTES>HEADER_BYTES sound>is_valid place>offset turned>flipped frames_come_back_and_say_where_the_next_belongs>frames_round_trip_with_their_end_offset each_turned_bit_and_each_cut_costs_its_frame_and_no_other>bit_flip_or_truncation_loses_only_the_affected_frame a_value_that_looks_like_a_frame_of_another_journal_is_none>embedded_frame_of_another_journal_is_ignored

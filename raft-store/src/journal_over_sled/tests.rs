@@ -8,8 +8,8 @@ fn open(dir: &Path, new: bool) -> Result<(SledDisk, JoinHandle<()>), StoreError>
 
 fn synced(disk: &SledDisk) {
     let (sender, receiver) = std::sync::mpsc::channel();
-    disk.sync(Box::new(move |result| sender.send(result).expect("it is waited for")));
-    receiver.recv().expect("an answer").expect("it is durable");
+    disk.sync(Box::new(move |result| sender.send(result).expect("the receiver is alive")));
+    receiver.recv().expect("the callback runs").expect("the sync succeeds");
 }
 
 fn cells(disk: &SledDisk, start: &[u8], end: &[u8], most: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -35,10 +35,10 @@ fn a_newer_format_is_refused_in_words_and_what_is_gone_is_not_made_anew() {
     let db = crate::sled_folder::open_sled(&log).unwrap();
     db.open_tree("marks").unwrap().insert("made", &[crate::database::FORMAT + 1]).unwrap();
     drop(db);
-    let error = open(dir.path(), false).err().expect("it is newer");
+    let error = open(dir.path(), false).err().expect("the format is too new");
     assert!(matches!(error, StoreError::Newer { .. }) && error.to_string().contains("upgrade"), "{error}");
     std::fs::remove_dir_all(log).unwrap();
-    let error = open(dir.path(), false).err().expect("it is gone");
+    let error = open(dir.path(), false).err().expect("the log is missing");
     assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
 }
 
@@ -60,11 +60,11 @@ fn a_journal_that_is_gone_is_damage() {
     let dir = tempfile::tempdir().unwrap();
     close(open(dir.path(), true).unwrap());
     std::fs::remove_file(dir.path().join("log/journal-b")).unwrap();
-    let error = open(dir.path(), false).err().expect("half of the journal is gone");
+    let error = open(dir.path(), false).err().expect("a journal file is missing");
     assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
 }
 
-/// Whatever is where, what is read is what a map would have: random writes, syncs and restarts beside one.
+/// Compares random writes, syncs and restarts with a `BTreeMap` model.
 #[test]
 fn it_reads_like_a_map_wherever_the_cells_are() {
     let dir = tempfile::tempdir().unwrap();
@@ -76,7 +76,7 @@ fn it_reads_like_a_map_wherever_the_cells_are() {
         (dice >> 33) % bound
     };
     for step in 0..1_200_u64 {
-        let disk = &now.as_ref().expect("it is open").0;
+        let disk = &now.as_ref().expect("the disk is open").0;
         let written: Vec<Cell> = (0..=below(4))
             .map(|_| {
                 let key = below(300).to_be_bytes().to_vec();
@@ -95,10 +95,10 @@ fn it_reads_like_a_map_wherever_the_cells_are() {
             synced(disk);
         }
         if below(150) == 0 {
-            close(now.take().expect("it is open"));
+            close(now.take().expect("the disk is open"));
             now = Some(open(dir.path(), false).unwrap());
         }
-        let disk = &now.as_ref().expect("it is open").0;
+        let disk = &now.as_ref().expect("the disk is open").0;
         let (start, end) = (below(300).to_be_bytes(), below(301).to_be_bytes());
         let most = 1 + below(40) as usize;
         let expected: Vec<_> = if start < end {
@@ -111,10 +111,10 @@ fn it_reads_like_a_map_wherever_the_cells_are() {
         let key = below(300).to_be_bytes();
         assert_eq!(disk.get(Tree::Log, &key).unwrap().as_ref(), model.get(key.as_slice()), "step {step}");
     }
-    assert!(now.expect("it is open").0.database.journal().unwrap().1 > 0, "something was carried");
+    assert!(now.expect("the disk is open").0.database.journal().unwrap().1 > 0, "a checkpoint has run");
 }
 
-/// The journal is needed by none that was carried.
+/// Checkpointed cells stay readable after their journal frames are overwritten.
 #[test]
 fn what_was_carried_is_read_without_its_frames() {
     let dir = tempfile::tempdir().unwrap();
@@ -131,6 +131,8 @@ fn what_was_carried_is_read_without_its_frames() {
     for number in 0..100_u64 {
         assert_eq!(disk.get(Tree::Log, &number.to_be_bytes()).unwrap(), value(number));
     }
-    assert!(disk.recent.lock().unwrap().picture().log.len() < 50, "memory is let go");
+    assert!(disk.recent.lock().unwrap().picture().log.len() < 50, "checkpointed cells leave the memtable");
     close((disk, thread));
 }
+
+//~ dice>rng carried>checkpoint a_newer_format_is_refused_in_words_and_what_is_gone_is_not_made_anew>newer_format_and_missing_log_are_refused what_a_crash_left_of_sleds_snapshotting_does_not_keep_it_from_opening>unfinished_sled_snapshot_is_removed_on_open a_journal_that_is_gone_is_damage>missing_journal_file_is_corruption it_reads_like_a_map_wherever_the_cells_are>random_operations_match_a_map what_was_carried_is_read_without_its_frames>checkpointed_cells_are_read_from_the_database

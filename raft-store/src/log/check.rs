@@ -1,4 +1,4 @@
-//! Whether a log is whole: read through once when it is opened.
+//! Verifies the whole log when it is opened.
 
 use std::io;
 
@@ -8,11 +8,11 @@ use crate::{
     watermark::Seen,
 };
 
-/// What is read at once.
+/// Bytes read per batch.
 const READ_BYTES: usize = 4 * 1024 * 1024;
 
 impl LogStore {
-    /// Reads every record and compares with what was durable once. `InvalidData` says what is wrong.
+    /// Reads every record and compares the log with the watermark. Reports corruption as `InvalidData`.
     pub(crate) fn check(&self) -> io::Result<()> {
         let seen = self.witness.as_ref().map(|witness| witness.lock().expect(UNPOISONED).seen().clone());
         self.check_against(&seen.unwrap_or_default())
@@ -29,19 +29,19 @@ impl LogStore {
             }
             for entry in entries {
                 let id = entry.log_id;
-                // A log that was never purged begins with entry 0: openraft does not start without it.
+                // A log that was never purged must begin with entry 0, or openraft does not start.
                 if id.index != next {
                     return Err(invalid(&format!("entry {next} is missing")));
                 }
                 if last.is_some_and(|last| last.leader_id > id.leader_id) {
-                    return Err(invalid(&format!("entry {} is of an older term than the one before", id.index)));
+                    return Err(invalid(&format!("entry {} has an older term than the previous entry", id.index)));
                 }
                 (last, next) = (Some(id), id.index + 1);
             }
         }
         let committed = self.mark::<LogId>(COMMITTED)?;
         if committed > last {
-            return Err(invalid("it ends before what was committed"));
+            return Err(invalid("the log ends before the last committed entry"));
         }
         compare(seen, self.mark::<Vote>(VOTE)?, last)
     }
@@ -51,13 +51,15 @@ fn compare(seen: &Seen, vote: Option<Vote>, last: Option<LogId>) -> io::Result<(
     if let Some(durable) = seen.last
         && last.is_none_or(|last| last < durable)
     {
-        let found = last.map_or("nothing".into(), |id| format!("entry {}", id.index));
-        return Err(invalid(&format!("it was durable up to entry {} once, and ends with {found}", durable.index)));
+        let found = last.map_or("no entry".into(), |id| format!("entry {}", id.index));
+        return Err(invalid(&format!("the log was durable up to entry {}, but now ends with {found}", durable.index)));
     }
     if let Some(given) = seen.vote
         && vote.is_none_or(|vote| vote < given)
     {
-        return Err(invalid(&format!("the vote {given} was durable once, and is forgotten")));
+        return Err(invalid(&format!("the log has lost the durable vote {given}")));
     }
     Ok(())
 }
+
+//~ seen>record

@@ -1,11 +1,13 @@
 //! Finds the entries that the first release wrote, so that they are applied by its rules.
 //!
-//! They have the same format as later ones. A folder belongs to the first release if neither its snapshot nor its log
-//! shows that a later release has used it. The end of its log is then recorded, and every entry up to there is marked
-//! when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies it alike.
+//! These entries have the same format as later ones. A folder belongs to the first release if neither its snapshot nor
+//! its log shows that a later release has used it. The end of its log is then recorded, and every entry up to there is
+//! marked when it is read. The mark is replicated with the entry, so a node that lagged or joins later applies the same
+//! rules.
 //!
-//! If `5b3473c` has already replayed such a log by its own rules, entries committed since depend on that result. Its
-//! folder is left as it is, and a node that skipped that release replays its log again, unmarked, when it finds out.
+//! If `5b3473c` has already replayed such a log by its own rules, later entries depend on that result, so the folder is
+//! not marked. A node that skipped that release replays its log again, unmarked, when it learns that the cluster ran
+//! it.
 
 use std::io;
 
@@ -35,7 +37,7 @@ impl LogStore {
     /// Determines the boundary. `snapshot_format` is that of the newest snapshot. Blocks.
     pub(crate) fn find_first_release(&self, snapshot_format: Option<u8>) -> io::Result<()> {
         let stored = self.mark::<Boundary>(MARK)?.unwrap_or_default();
-        // With a stored boundary, a newer snapshot is one that this version built of the marked entries.
+        // If a boundary is stored, a newer snapshot was built by this version from the marked entries.
         let has_later_snapshot = stored.last.is_none() && snapshot_format > Some(SNAPSHOT_FORMAT_MAX);
         let boundary = if stored.is_final || has_later_snapshot {
             stored
@@ -67,8 +69,8 @@ impl LogStore {
         self.set_mark(MARK, &Boundary { last: None, is_final: true })?;
         self.synced(|_| Ok(())).await?;
         Err(io::Error::other(
-            "the other nodes ran release 5b3473c while this one was down; restart this node, so that it replays its \
-             log as they did",
+            "the other nodes ran release 5b3473c while this node was down; restart this node so that it replays its \
+            log by the same rules",
         ))
     }
 
@@ -213,3 +215,5 @@ mod tests {
         assert_eq!(marks(&folder.open(None)), [false; 3]);
     }
 }
+
+//~ announces_it>announces_second_release

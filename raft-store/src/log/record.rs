@@ -1,44 +1,45 @@
-//! How entries and marks become values of sled: a format version, postcard, and a checksum of our own.
+//! Encodes entries and marks as records: a format version, a postcard body and a checksum.
 //!
-//! sled checks what it reads from the disk. This checks that what it gives is what was written under that name, and says
-//! so in words that help.
+//! sled verifies the bytes that it reads from disk. This checksum also covers the record's name, so it detects a value
+//! that is returned for the wrong key, and it allows a clearer error message.
 
 use std::io;
 
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The format of values that this program writes, and the newest that it reads. 1 had no checksum.
+/// The record format that this release writes, and the newest that it reads. Format 1 had no checksum.
 const FORMAT: u8 = 2;
 const CHECKSUM_BYTES: usize = 4;
 
-/// `value` as it is kept under `name`.
+/// Encodes `value` as the record for `name`.
 pub(super) fn encode<T: Serialize>(name: &[u8], value: &T) -> io::Result<Vec<u8>> {
     let mut bytes = postcard::to_extend(value, vec![FORMAT]).map_err(io::Error::other)?;
     bytes.extend(checksum(name, &bytes).to_be_bytes());
     Ok(bytes)
 }
 
-/// What [`encode`] made under the same name. `InvalidData` where it is damaged, `Unsupported` where it is newer.
+/// Decodes a record that was encoded for `name`. Fails with `InvalidData` if it is corrupt, or `Unsupported` if its
+/// format is newer.
 pub(super) fn decode<T: DeserializeOwned>(name: &[u8], bytes: &[u8]) -> io::Result<T> {
     let body = match bytes.first() {
         Some(&FORMAT) => {
-            let (checked, found) =
-                bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(|| damaged("it is cut off"))?;
+            let (checked, found) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(|| damaged("truncated"))?;
             if checksum(name, checked) != u32::from_be_bytes(*found) {
-                return Err(damaged("its checksum is wrong"));
+                return Err(damaged("wrong checksum"));
             }
-            checked.get(1..).ok_or_else(|| damaged("it is cut off"))?
+            checked.get(1..).ok_or_else(|| damaged("truncated"))?
         }
         Some(1) => &bytes[1..],
         Some(&found) if found > FORMAT => {
-            let text = format!("the log has format {found}, this program reads up to {FORMAT}; upgrade autoradio");
+            let text =
+                format!("the log has format {found}, but this version supports only up to {FORMAT}; upgrade autoradio");
             return Err(io::Error::new(io::ErrorKind::Unsupported, text));
         }
-        _ => return Err(damaged("it has no format")),
+        _ => return Err(damaged("invalid format version")),
     };
     match postcard::take_from_bytes(body) {
         Ok((value, [])) => Ok(value),
-        Ok(_) => Err(damaged("it is too long")),
+        Ok(_) => Err(damaged("trailing bytes")),
         Err(error) => Err(damaged(&error.to_string())),
     }
 }
@@ -48,7 +49,7 @@ fn checksum(name: &[u8], bytes: &[u8]) -> u32 {
 }
 
 fn damaged(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("a record of the log is damaged: {what}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("corrupt log record: {what}"))
 }
 
 #[cfg(test)]
@@ -80,3 +81,5 @@ mod tests {
         assert!(newer.to_string().contains("upgrade autoradio"), "{newer}");
     }
 }
+
+//~ each_turned_bit_is_noticed_and_each_wrong_name>bit_flips_truncation_and_wrong_names_are_detected the_format_before_is_read_and_a_newer_one_says_what_to_do>old_format_is_read_and_newer_format_asks_for_upgrade

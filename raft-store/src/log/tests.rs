@@ -27,7 +27,7 @@ async fn entries_are_read_in_messages_that_get_through_within_a_heartbeat() {
     log.write_entries([entry(21, 2 * 1024 * 1024)]).unwrap();
     let read = log.limited_get_log_entries(1, 22).await.unwrap();
     assert!((1..=4).contains(&read.len()), "{}", read.len());
-    assert_eq!(log.limited_get_log_entries(21, 22).await.unwrap().len(), 1, "never none");
+    assert_eq!(log.limited_get_log_entries(21, 22).await.unwrap().len(), 1, "an oversized entry is still returned");
     assert_eq!(log.try_get_log_entries(1..22).await.unwrap().len(), 21);
 }
 
@@ -36,7 +36,7 @@ async fn a_crash_between_the_purge_mark_and_the_purge_leaves_a_log_that_ends_at_
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&folder);
     log.write_entries((1..=5).map(|index| entry(index, 1))).unwrap();
-    // As a follower does that was given a snapshot far ahead of its log.
+    // This happens on a follower that installs a snapshot far ahead of its log.
     let upto = entry(9, 0).log_id;
     log.set_mark(PURGED, &upto).unwrap();
     let state = log.get_log_state().await.unwrap();
@@ -51,7 +51,7 @@ async fn nobody_leads_on_after_a_restart() {
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(5, 1)));
 }
 
-/// It was written to the disk once more, by the leader before its first entry and by each follower before it took that.
+/// A second write would delay the leader's first entry, and each follower's acceptance of it.
 #[tokio::test]
 async fn who_was_elected_is_written_down_with_the_vote_for_it() {
     let folder = tempfile::tempdir().unwrap();
@@ -65,7 +65,10 @@ async fn who_was_elected_is_written_down_with_the_vote_for_it() {
     let other = Vote::new(5, 2);
     {
         let mut saving = pin!(log.save_vote(&other));
-        assert!(tokio::time::timeout(Duration::from_millis(20), saving.as_mut()).await.is_err(), "that is another's");
+        assert!(
+            tokio::time::timeout(Duration::from_millis(20), saving.as_mut()).await.is_err(),
+            "a new ballot needs a sync"
+        );
         slow.let_go();
         saving.await.unwrap();
     }
@@ -83,7 +86,7 @@ fn a_log_is_whole_or_it_says_what_is_missing() {
         (seen.vote, seen.last) = (vote, last);
         seen
     };
-    let complaint = |seen: &Seen| log.check_against(seen).expect_err("it is not whole").to_string();
+    let complaint = |seen: &Seen| log.check_against(seen).expect_err("the log is incomplete").to_string();
     log.check_against(&seen(None, Some(entry(6, 0).log_id))).unwrap();
     assert!(complaint(&seen(None, Some(entry(7, 0).log_id))).contains("durable up to entry 7"));
     assert!(complaint(&seen(Some(Vote::new(3, 1)), None)).contains("vote"));
@@ -99,7 +102,7 @@ fn a_log_is_whole_or_it_says_what_is_missing() {
     assert!(complaint(&Seen::default()).contains("checksum"));
 }
 
-/// What a power failure took from its beginning was passed over, and openraft did not start then, without a word of what to do.
+/// openraft does not start if a power failure has lost the first entry. The check must report that as corruption.
 #[test]
 fn a_log_that_was_never_cut_has_its_first_entry() {
     let folder = tempfile::tempdir().unwrap();
@@ -111,7 +114,7 @@ fn a_log_that_was_never_cut_has_its_first_entry() {
     log.check().unwrap();
 }
 
-/// A disk whose syncs take as long as they are held.
+/// A disk whose syncs can be held back.
 struct Slow {
     disk: SledDisk,
     held: Mutex<Option<Vec<Done>>>,
@@ -164,7 +167,7 @@ async fn a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it
     slow.hold();
     {
         let mut append = pin!(log.blocking_append([entry(1, 1)]));
-        assert!(tokio::time::timeout(soon, append.as_mut()).await.is_err(), "node 2 leads");
+        assert!(tokio::time::timeout(soon, append.as_mut()).await.is_err(), "a follower waits for the sync");
         slow.let_go();
         append.await.unwrap();
     }
@@ -178,7 +181,8 @@ async fn a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it
     log.unsynced().settled(3).await.unwrap();
 }
 
-/// Only appends were timed: a leader whose disk hung while its log was cut answered all pulses, and carried nothing out.
+/// If only appends were tracked, a leader whose disk stalled during a purge would keep sending heartbeats but apply
+/// nothing.
 #[tokio::test]
 async fn a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_append() {
     let folder = tempfile::tempdir().unwrap();
@@ -189,7 +193,7 @@ async fn a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_app
     log.blocking_append([entry(1, 1), entry(2, 1), entry(3, 1)]).await.unwrap();
     log.unsynced().settled(3).await.unwrap();
     let (waits, soon) = (log.waits(), Duration::from_millis(20));
-    assert!(!waits.any(), "all is done");
+    assert!(!waits.any(), "no operation is pending");
     for what in ["a purge", "a truncation", "a vote"] {
         slow.hold();
         {
@@ -208,3 +212,5 @@ async fn a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_app
         assert!(!waits.any(), "{what}");
     }
 }
+
+//~ Slow>GatedDisk let_go>release nobody_leads_on_after_a_restart>leadership_is_not_resumed_after_restart who_was_elected_is_written_down_with_the_vote_for_it>committing_a_vote_needs_no_second_sync a_log_is_whole_or_it_says_what_is_missing>check_reports_missing_data a_log_that_was_never_cut_has_its_first_entry>unpurged_log_must_start_at_entry_zero a_follower_waits_for_its_disk_and_what_a_leader_appends_settles_when_it_is_durable>follower_append_waits_for_sync_but_leader_append_does_not a_disk_that_hangs_under_a_vote_or_a_purge_is_waited_for_as_under_an_append>votes_purges_and_truncations_count_as_disk_waits entries_are_read_in_messages_that_get_through_within_a_heartbeat>replication_reads_are_size_limited

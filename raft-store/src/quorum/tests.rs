@@ -22,23 +22,23 @@ fn leader(voter_sets: Vec<Vec<NodeId>>) -> RaftStatus {
     RaftStatus { node_id: 1, role: Role::Leader, term: 3, leader: Some(1), voter_sets, ..RaftStatus::default() }
 }
 
-/// A leader that was stopped for seconds believed a number from before, and gave a lock's lease time that was over.
+/// A leader that was paused for seconds must not trust old acknowledgements, or it would renew a lock's expired lease.
 #[tokio::test(start_paused = true)]
 async fn a_leader_is_sure_for_as_long_as_a_majority_has_promised() {
     let (quorum, status) = (quorum(), leader(vec![vec![1, 2, 3]]));
     advance(LEASE * 9).await;
-    assert!(!quorum.is_sure(&status) && !quorum.hears_leader(&status), "nobody has answered");
+    assert!(!quorum.is_sure(&status) && !quorum.hears_leader(&status), "no node has responded");
     assert!(quorum.may_vote((3, 1), true));
-    assert!(!quorum.is_sure(&status) && quorum.hears_leader(&status), "nor could anybody yet: it was elected just now");
+    assert!(!quorum.is_sure(&status) && quorum.hears_leader(&status), "a new leader is live but has no lease yet");
     quorum.answered(3, 2, quorum.now());
     assert!(quorum.is_sure(&status));
     advance(LEASE).await;
-    assert!(!quorum.is_sure(&status), "the others may have elected another");
-    assert!(quorum.hears_leader(&status), "it is not taken for lost yet");
+    assert!(!quorum.is_sure(&status), "the others may have elected a new leader");
+    assert!(quorum.hears_leader(&status), "the leader does not count as lost yet");
     advance(LEASE * 3).await;
     assert!(!quorum.hears_leader(&status));
     quorum.answered(2, 3, quorum.now());
-    assert!(!quorum.hears_leader(&status), "that was an answer of an earlier term");
+    assert!(!quorum.hears_leader(&status), "an acknowledgement from an earlier term does not count");
 }
 
 #[tokio::test(start_paused = true)]
@@ -47,14 +47,14 @@ async fn what_counts_is_when_it_was_asked_and_a_majority_of_both_sets() {
     let asked = quorum.now();
     advance(LEASE).await;
     quorum.answered(3, 2, asked);
-    assert!(!quorum.is_sure(&leader(vec![vec![1, 2, 3]])), "the answer was long on its way");
+    assert!(!quorum.is_sure(&leader(vec![vec![1, 2, 3]])), "the acknowledgement arrived too late");
     quorum.answered(3, 2, quorum.now());
     assert!(quorum.is_sure(&leader(vec![vec![1, 2, 3]])));
     let joint = leader(vec![vec![1, 2, 3], vec![1, 4, 5]]);
     assert!(!quorum.is_sure(&joint));
     quorum.answered(3, 5, quorum.now());
     assert!(quorum.is_sure(&joint));
-    assert!(quorum.is_sure(&leader(vec![vec![1]])), "one alone is its own majority");
+    assert!(quorum.is_sure(&leader(vec![vec![1]])), "a single voter is a majority");
 }
 
 #[tokio::test(start_paused = true)]
@@ -67,20 +67,20 @@ async fn who_hands_on_is_sure_of_nothing_until_it_is_answered_anew() {
     drop(handing_on);
     assert!(!quorum.is_followed(&status));
     quorum.answered(3, 2, quorum.now());
-    assert!(quorum.is_followed(&status), "it came to nothing");
+    assert!(quorum.is_followed(&status), "the node still leads after a failed transfer");
     let next = RaftStatus { term: 4, ..status };
     quorum.answered(4, 2, quorum.now());
     assert!(quorum.is_sure(&next));
 }
 
-/// It had elected another, and promised the leader before it, which had been cut off meanwhile, what that one had lost.
+/// A restarted node must not renew the lease of an isolated old leader that it has helped to replace.
 #[tokio::test(start_paused = true)]
 async fn who_was_started_anew_promises_nothing_to_who_came_before_its_vote() {
     let quorum = quorum();
     assert!(!quorum.hear((2, 8)) && !quorum.hear((1, 9)) && quorum.hear((2, 9)));
 }
 
-/// Whom it had chosen was elected seconds after it had given up, against what the voters had promised it since.
+/// The target of an abandoned transfer can still be elected seconds later, despite the voters' newer promises.
 #[tokio::test(start_paused = true)]
 async fn who_has_tried_to_hand_on_never_relies_on_promises_again() {
     let (quorum, status) = (quorum(), leader(vec![vec![1, 2, 3]]));
@@ -89,27 +89,28 @@ async fn who_has_tried_to_hand_on_never_relies_on_promises_again() {
     assert!(quorum.is_followed(&status) && !quorum.is_sure(&status));
 }
 
-/// A leader that was cut off for a moment came back between a voter's word and its vote: it was replaced by nobody.
+/// A leader that returns between a pre-vote and the vote must not block the vote, or the cluster would have no leader.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_comes_back_while_another_is_elected_comes_too_late() {
     let quorum = quorum();
     advance(LEASE * 2).await;
-    assert!(quorum.hear((3, 1)) && !quorum.let_go(2, LEASE), "it is heard");
+    assert!(quorum.hear((3, 1)) && !quorum.let_go(2, LEASE), "a live leader is not ignored");
     advance(LEASE * 2).await;
     assert!(quorum.let_go(2, LEASE));
     assert!(!quorum.hear((3, 1)) && quorum.has_let_go((3, 1)) && quorum.may_vote((4, 2), false));
-    assert!(quorum.hear((4, 2)), "who was elected");
+    assert!(quorum.hear((4, 2)), "the new leader is accepted");
     advance(LEASE * 2).await;
     assert!(quorum.let_go(3, LEASE));
     advance(LEASE).await;
-    assert!(quorum.hear((4, 2)), "nobody stood after all");
+    assert!(quorum.hear((4, 2)), "the leader is accepted again if no election follows");
     advance(LEASE * 2).await;
     assert!(quorum.let_go(3, LEASE));
     quorum.take_back();
     assert!(quorum.hear((4, 2)));
 }
 
-/// Voters waited until they missed a leader that they had deposed themselves by a candidate whom nobody elected.
+/// If a failed candidate deposes the leader, the voters need not wait out their promise before they re-elect that
+/// leader.
 #[tokio::test(start_paused = true)]
 async fn who_was_promised_something_may_be_elected_again_at_once() {
     let quorum = quorum();
@@ -117,26 +118,26 @@ async fn who_was_promised_something_may_be_elected_again_at_once() {
     assert!(quorum.hear((3, 1)));
     assert!(quorum.is_promised(2) && !quorum.is_promised(1));
     assert!(!quorum.may_vote((4, 2), false) && quorum.may_vote((5, 1), false) && quorum.hear((5, 1)));
-    assert!(quorum.may_vote((6, 2), true), "the leader's own choice");
+    assert!(quorum.may_vote((6, 2), true), "a transfer overrides the promise");
     assert!(quorum.is_promised(1), "this node has voted for another since");
 }
 
 #[tokio::test(start_paused = true)]
 async fn who_hears_a_leader_votes_for_nobody_and_who_voted_hears_no_earlier_one() {
     let quorum = quorum();
-    assert!(!quorum.may_vote((4, 1), false), "it may have promised something before it was started");
+    assert!(!quorum.may_vote((4, 1), false), "the node may have made a promise before its restart");
     advance(LEASE * 2).await;
     assert!(quorum.hear((3, 1)));
     assert!(!quorum.misses_leader() && !quorum.may_vote((4, 2), false));
-    assert!(quorum.hear((3, 1)), "a vote that was not given binds nobody");
-    assert!(quorum.may_vote((4, 2), true), "the leader's own choice");
+    assert!(quorum.hear((3, 1)), "a refused vote changes nothing");
+    assert!(quorum.may_vote((4, 2), true), "a transfer overrides the promise");
     assert!(!quorum.hear((3, 1)) && quorum.hear((4, 2)));
     advance(LEASE * 2).await;
     assert!(quorum.misses_leader() && quorum.may_vote((5, 1), false));
 }
 
-/// openraft lets two lead in one term, the one with the higher id after the other. The first, which had been stopped, was promised
-/// what the second had already.
+/// openraft allows two leaders in one term: the higher node id succeeds the lower. The first leader must not regain its
+/// lease after a pause.
 #[tokio::test(start_paused = true)]
 async fn of_two_in_one_term_the_later_one_is_heard() {
     let quorum = quorum();
@@ -155,7 +156,7 @@ async fn distance_and_configuration_lengthen_promises_but_not_the_lease() {
         let at = || quorum_at(Duration::from_millis(rtt_ms), Duration::from_millis(configured_ms));
         let (voter, leading) = (at(), at());
         let status = RaftStatus { voters: vec![1, 2, 3], ..leader(vec![vec![1, 2, 3]]) };
-        assert_eq!(voter.election_timeout(), LEASE, "it has heard no leader yet");
+        assert_eq!(voter.election_timeout(), LEASE, "the voter has seen no leader yet");
         assert!(voter.hear((3, 1)));
         leading.answered(3, 2, leading.now());
         advance(LEASE).await;
@@ -166,3 +167,5 @@ async fn distance_and_configuration_lengthen_promises_but_not_the_lease() {
         assert!(!voter.is_promised(2) && voter.misses_leader());
     }
 }
+
+//~ asked>sent_at handing_on>transfer a_leader_is_sure_for_as_long_as_a_majority_has_promised>lease_lasts_as_long_as_the_majority_promise what_counts_is_when_it_was_asked_and_a_majority_of_both_sets>lease_counts_from_send_time_and_needs_both_voter_sets who_hands_on_is_sure_of_nothing_until_it_is_answered_anew>transfer_discards_acknowledgements who_was_started_anew_promises_nothing_to_who_came_before_its_vote>restarted_node_rejects_leaders_older_than_its_vote who_has_tried_to_hand_on_never_relies_on_promises_again>attempted_transfer_disables_the_lease_for_the_term a_leader_that_comes_back_while_another_is_elected_comes_too_late>old_leader_is_ignored_during_an_election who_was_promised_something_may_be_elected_again_at_once>promise_does_not_block_reelection_of_the_same_leader who_hears_a_leader_votes_for_nobody_and_who_voted_hears_no_earlier_one>live_leader_blocks_votes_and_a_vote_blocks_older_leaders of_two_in_one_term_the_later_one_is_heard>higher_ballot_wins_within_a_term

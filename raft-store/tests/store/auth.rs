@@ -1,4 +1,4 @@
-//! Past faults of etcd's auth: the state of auth differed between members, so that one carried out what another refused.
+//! Regression tests for known etcd bugs in which auth state diverged, so that one member applied what another refused.
 
 use autoradio_machine::{
     Asked, AuthCommand, AuthRefusal, Caller, Command, NodeId, Permission, PermissionKind, PutRequest, Refusal, Who,
@@ -7,7 +7,7 @@ use autoradio_store::ConsensusError;
 
 use crate::{Cluster, PATIENCE, eventually};
 
-/// Small enough that a node which was away needs a snapshot.
+/// Small enough that a node that was down needs a snapshot.
 const SNAPSHOT_EVERY: u64 = 40;
 
 fn role(name: &str) -> AuthCommand {
@@ -23,13 +23,13 @@ fn put(key: &str, value: &str) -> Command {
     Command::Put(PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() })
 }
 
-/// As user `u`, known as of an auth revision.
+/// Wraps a command as sent by user `u`, authenticated at `auth_revision`.
 fn by_u(auth_revision: u64, command: Command) -> Command {
     let who = Who::User { name: "u".into(), auth_revision };
     Command::As(Box::new(Asked { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
 }
 
-/// Auth on; `u` may write `mine`.
+/// The commands that enable auth and let `u` write the key `mine`.
 fn guard() -> Vec<AuthCommand> {
     let user = |name: &str| AuthCommand::UserAdd { name: name.into(), password_hash: Some("h".into()) };
     let give = |user: &str, role: &str| AuthCommand::UserGrant { user: user.into(), role: role.into() };
@@ -38,9 +38,9 @@ fn guard() -> Vec<AuthCommand> {
     all
 }
 
-/// Proposes at whoever leads; the refusal, if it is one.
+/// Proposes a command on the current leader, and returns the refusal if there is one.
 async fn propose(cluster: &Cluster, command: &Command) -> Option<Refusal> {
-    eventually("it is decided", || async {
+    eventually("the proposal's result", || async {
         let leader = cluster.leader().await;
         match cluster.node(leader).propose(command, PATIENCE).await {
             Ok(_) => Some(None),
@@ -56,7 +56,7 @@ async fn change(cluster: &Cluster, command: AuthCommand) {
     assert_eq!(propose(cluster, &Command::Auth(command)).await, None);
 }
 
-/// Writes of `u` that are carried out, and others that are refused, each for its reason.
+/// Checks that `u` can write its own key, but neither another key nor with an old auth revision.
 async fn write_by_rule(cluster: &Cluster, value: &str) {
     let leader = cluster.leader().await;
     let now = cluster.node(leader).read(|machine| machine.auth_revision());
@@ -67,7 +67,7 @@ async fn write_by_rule(cluster: &Cluster, value: &str) {
     assert_eq!(propose(cluster, &by_u(now - 1, put("mine", "old"))).await, old);
 }
 
-/// Waits until all have applied what the leader has; all of their states, and auth above all, are the same.
+/// Waits until all nodes have caught up with the leader, and asserts that their states are equal, including auth.
 async fn all_have_one_state(cluster: &Cluster) {
     let leader = cluster.leader().await;
     let index = cluster.node(leader).read_index(PATIENCE).await.unwrap();
@@ -83,11 +83,10 @@ async fn all_have_one_state(cluster: &Cluster) {
 }
 
 fn another(than: NodeId) -> NodeId {
-    (1..=3).find(|id| *id != than).expect("there are three")
+    (1..=3).find(|id| *id != than).expect("the cluster has three nodes")
 }
 
-/// etcd #11651: a member that had been started anew had an older auth revision than the others, and refused entries that
-/// they carried out.
+/// etcd #11651: a restarted member had an older auth revision than the others, and refused entries that they applied.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_have_one_auth_revision_over_restarts() {
     let mut cluster = Cluster::with(3, SNAPSHOT_EVERY).await;
@@ -95,7 +94,7 @@ async fn members_have_one_auth_revision_over_restarts() {
         change(&cluster, command).await;
     }
     for round in 0..4 {
-        // Now the leader, now another; with a snapshot that is older than the last changes, and without.
+        // Restart the leader and a follower in turn, each with and without a snapshot that predates the last changes.
         let leader = cluster.leader().await;
         let victim = if round % 2 == 0 { leader } else { another(leader) };
         if round > 1 {
@@ -114,8 +113,8 @@ async fn members_have_one_auth_revision_over_restarts() {
     assert_eq!(revision, 1 + 6 + 2 * 4, "each change counts once, and enabling does not");
 }
 
-/// etcd #14571: a member that had got its state by a snapshot knew no permissions, and refused what the others carried
-/// out.
+/// etcd #14571: a member that was restored from a snapshot had no permissions, and refused entries that the others
+/// applied.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_came_by_a_snapshot_judges_as_the_others() {
     let mut cluster = Cluster::with(3, SNAPSHOT_EVERY).await;
@@ -133,8 +132,8 @@ async fn a_member_that_came_by_a_snapshot_judges_as_the_others() {
     cluster.wait_restored(away, SNAPSHOT_EVERY).await;
     write_by_rule(&cluster, "with it").await;
     all_have_one_state(&cluster).await;
-    // Now it decides what they apply.
-    let handed = eventually("it leads", || async {
+    // Make the restored member the leader.
+    let handed = eventually("the leadership transfer", || async {
         let leader = cluster.leader().await;
         cluster.node(leader).hand_over(Some(away), PATIENCE).await.ok()
     });
@@ -142,3 +141,5 @@ async fn a_member_that_came_by_a_snapshot_judges_as_the_others() {
     write_by_rule(&cluster, "led by it").await;
     all_have_one_state(&cluster).await;
 }
+
+//~ guard>enable_auth_commands write_by_rule>assert_permissions_enforced all_have_one_state>assert_states_equal a_member_that_came_by_a_snapshot_judges_as_the_others>member_restored_from_snapshot_enforces_the_same_permissions

@@ -1,4 +1,4 @@
-//! Nodes in one process.
+//! A test cluster whose nodes run in one process and talk over an in-memory network.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,14 +17,14 @@ use rustix::fs::{FlockOperation, flock};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Polls until `probe` gives something.
+/// Polls `probe` until it returns a value, and panics on timeout.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut probe: impl FnMut() -> F) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = probe().await {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(start.elapsed() < PATIENCE, "timed out waiting for: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -32,14 +32,14 @@ pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut
 #[derive(Default)]
 struct Wires {
     nodes: BTreeMap<NodeId, Consensus>,
-    /// Nodes that nobody reaches and that reach nobody.
+    /// Nodes that can neither send nor receive requests.
     cut: BTreeSet<NodeId>,
-    /// Nodes that nobody reaches, and that reach the others.
+    /// Nodes that can send requests but not receive them.
     closed: BTreeSet<NodeId>,
-    /// How long a megabyte is on its way.
+    /// The transfer time per megabyte.
     megabyte: Duration,
     round_trip: Duration,
-    /// Calls that do not arrive.
+    /// RPCs of this kind are dropped.
     lost: Option<RpcKind>,
 }
 
@@ -89,7 +89,7 @@ impl Transport for Wire {
     }
 }
 
-/// Counts the events it is told of.
+/// An observer that records events and snapshot restores.
 #[derive(Default)]
 pub(crate) struct Counter {
     pub(crate) events: Mutex<Vec<Event>>,
@@ -105,7 +105,7 @@ impl Observer for Counter {
     }
 }
 
-/// Nodes with folders that outlive them.
+/// A set of nodes. Their folders persist across restarts.
 pub(crate) struct Cluster {
     wires: Arc<Mutex<Wires>>,
     folder: std::path::PathBuf,
@@ -115,7 +115,7 @@ pub(crate) struct Cluster {
     pub(crate) cluster_id: u64,
     /// Changes the options of the nodes that start.
     pub(crate) adjust: fn(&mut Options),
-    /// Where a node lives that does not live below the common folder.
+    /// Folders for nodes that are not stored under the common folder.
     pub(crate) homes: BTreeMap<NodeId, std::path::PathBuf>,
 }
 
@@ -126,7 +126,7 @@ impl Cluster {
         Self { _temporary: Some(temporary), ..cluster }
     }
 
-    /// Nodes whose folders are below one that outlives the cluster.
+    /// An empty cluster whose node folders are under `folder`, which outlives it.
     pub(crate) fn below(folder: &std::path::Path, snapshot_every: u64) -> Self {
         let folder = folder.to_owned();
         Self {
@@ -141,7 +141,7 @@ impl Cluster {
         }
     }
 
-    /// Voters 1 to `voters`, and a leader.
+    /// Starts voters 1 to `voters` and waits for a leader.
     pub(crate) async fn of(voters: NodeId) -> Self {
         Self::with(voters, 5_000).await
     }
@@ -152,7 +152,7 @@ impl Cluster {
         cluster
     }
 
-    /// Makes voters 1 to `voters`, and waits for a leader.
+    /// Starts and bootstraps voters 1 to `voters`, and waits for a leader.
     pub(crate) async fn found(&mut self, voters: NodeId) {
         for id in 1..=voters {
             self.start(id).await.unwrap();
@@ -200,10 +200,10 @@ impl Cluster {
             .await;
     }
 
-    /// Ends a node whose consensus has stopped by itself.
+    /// Shuts down a node whose consensus has already failed.
     pub(crate) async fn abandon(&self, id: NodeId) {
         let node = self.wires.lock().unwrap().nodes.remove(&id).unwrap();
-        // That it has stopped is known.
+        // An error is expected, because the consensus has already stopped.
         drop(node.shutdown().await);
     }
 
@@ -211,12 +211,12 @@ impl Cluster {
         self.wires.lock().unwrap().cut.insert(id);
     }
 
-    /// Closes its port.
+    /// Blocks incoming requests to a node. Its own requests still succeed.
     pub(crate) fn close(&self, id: NodeId) {
         self.wires.lock().unwrap().closed.insert(id);
     }
 
-    /// Makes all lines slow.
+    /// Sets the transfer time per megabyte on all links.
     pub(crate) fn slow_down(&self, megabyte: Duration) {
         self.wires.lock().unwrap().megabyte = megabyte;
     }
@@ -225,7 +225,7 @@ impl Cluster {
         self.wires.lock().unwrap().round_trip = round_trip;
     }
 
-    /// Lets no call of this kind arrive.
+    /// Drops all RPCs of this kind.
     pub(crate) fn lose(&self, kind: RpcKind) {
         self.wires.lock().unwrap().lost = Some(kind);
     }
@@ -246,7 +246,7 @@ impl Cluster {
         wires.nodes.keys().filter(|id| !wires.cut.contains(id)).copied().collect()
     }
 
-    /// The leader that a majority follows.
+    /// Waits for a leader whose term is the highest among the reachable nodes.
     pub(crate) async fn leader(&self) -> NodeId {
         eventually("a leader", || async {
             let ids = self.ids();
@@ -257,7 +257,7 @@ impl Cluster {
         .await
     }
 
-    /// Puts a key at whoever leads; tries again while nobody does.
+    /// Puts a key on the current leader, retrying while there is none.
     pub(crate) async fn put(&self, key: &str, value: &str) -> Proposed {
         let put = PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() };
         let command = Command::Put(put);
@@ -279,12 +279,15 @@ impl Cluster {
     }
 
     pub(crate) async fn wait_value(&self, id: NodeId, key: &str, value: &str) {
-        eventually("a value everywhere", || async { (self.get(id, key)? == value).then_some(()) }).await;
+        eventually("the value to be replicated", || async { (self.get(id, key)? == value).then_some(()) }).await;
     }
 
-    /// Until a node's observer was told of a snapshot beyond this index, which may be after its state can be read.
+    /// Waits until a node's observer has seen a snapshot past `beyond`. That may happen after the state becomes
+    /// readable.
     pub(crate) async fn wait_restored(&self, id: NodeId, beyond: LogIndex) {
         let restored = || self.counters[&id].restored.lock().unwrap().iter().copied().find(|index| *index > beyond);
-        eventually("it gets a snapshot", || async { restored() }).await;
+        eventually("a snapshot to be installed", || async { restored() }).await;
     }
 }
+
+//~ PATIENCE>TIMEOUT Wires>Network Wire>MemoryTransport wires>network wire>transport Counter>RecordingObserver on_its_way>transfer_time homes>custom_folders found#3>bootstrap below>in_folder cut#0>isolated cut#5>isolate close>block_incoming lose>drop_rpcs

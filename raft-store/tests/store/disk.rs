@@ -1,4 +1,4 @@
-//! Folders: opened again, in use, damaged, newer.
+//! Tests of node folders: reopening, locking, corruption and newer formats.
 
 use autoradio_machine::{Command, PutRequest};
 use autoradio_store::{Consensus, StoreError};
@@ -87,7 +87,7 @@ async fn a_damaged_identity_or_log_is_refused_with_the_way_out() {
         let error = cluster.start(1).await.expect_err("a damaged log");
         let StoreError::MovedAside { ref moved_to, node_id: 1, .. } = error else { panic!("{error}") };
         assert!(moved_to.join("log/db").exists() && !db.exists());
-        assert!(error.to_string().contains("join anew"), "{error}");
+        assert!(error.to_string().contains("join again"), "{error}");
         assert!(matches!(Consensus::identity(&cluster.folder(1)), Err(StoreError::MovedAside { .. })));
     }
 }
@@ -107,7 +107,7 @@ async fn a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on() {
     cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
     cluster.stop(1).await;
     let files = snapshots(&cluster);
-    assert!((1..=2).contains(&files.len()), "two are kept: {files:?}");
+    assert!((1..=2).contains(&files.len()), "at most two snapshots are kept: {files:?}");
     for file in files {
         let mut bytes = std::fs::read(&file).unwrap();
         let middle = bytes.len() / 2;
@@ -141,11 +141,11 @@ async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
         damaged += 1;
     }
     assert!(damaged > 0);
-    // Nobody can be asked.
+    // No peer is reachable.
     cluster.cut(hurt);
-    let error = cluster.start(hurt).await.expect_err("the snapshot is damaged, and nobody gives another");
+    let error = cluster.start(hurt).await.expect_err("the snapshot is corrupt and no peer is reachable");
     assert!(matches!(error, StoreError::SnapshotLost { .. }), "{error}");
-    assert!(error.to_string().contains("when others run"), "{error}");
+    assert!(error.to_string().contains("while other nodes are running"), "{error}");
     cluster.heal();
     cluster.start(hurt).await.unwrap();
     cluster.put("a", "60").await;
@@ -154,8 +154,8 @@ async fn a_damaged_snapshot_is_fetched_anew_from_another_node() {
     cluster.wait_restored(hurt, 0).await;
 }
 
-/// A process that had no descriptor left ended with "the disk failed" at its next snapshot, and all nodes write theirs at the
-/// same entry.
+/// A temporary failure, such as running out of file descriptors, must not be fatal. All nodes write their snapshots at
+/// the same entry, so they could all stop together.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing() {
     let cluster = Cluster::with(1, 20).await;
@@ -168,7 +168,7 @@ async fn a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing() {
     assert_eq!((status.fatal, status.snapshot_index), (None, 0));
     std::fs::rename(&away, &folder).unwrap();
     cluster.node(1).snapshot_now(PATIENCE).await.unwrap();
-    // Nor does the end wait for it.
+    // Shutdown must not wait for the retries either.
     std::fs::rename(&folder, &away).unwrap();
     for i in 0..60 {
         cluster.put("b", &i.to_string()).await;
@@ -191,3 +191,5 @@ async fn a_leader_whose_snapshots_cannot_be_read_nor_written_gives_one_from_memo
     cluster.wait_value(behind, "a", "59").await;
     assert_eq!(cluster.node(leader).status().fatal, None);
 }
+
+//~ hurt>victim a_restarted_node_has_all_it_had_large_values_too>restart_keeps_small_and_large_values a_damaged_identity_or_log_is_refused_with_the_way_out>corrupt_identity_or_log_is_refused_with_recovery_steps a_damaged_snapshot_is_passed_over_only_while_the_log_leads_on>corrupt_snapshots_prevent_start_after_a_purge a_damaged_snapshot_is_fetched_anew_from_another_node>corrupt_snapshot_is_fetched_from_another_node a_snapshot_that_cannot_be_written_is_tried_again_and_ends_nothing>failed_snapshot_write_is_retried_and_not_fatal a_leader_whose_snapshots_cannot_be_read_nor_written_gives_one_from_memory>leader_without_snapshot_folder_sends_snapshot_from_memory

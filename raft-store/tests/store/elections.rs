@@ -1,4 +1,4 @@
-//! Leaders, followers, learners, and what survives whose death.
+//! Tests of elections, replication, membership changes and leadership transfer.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -7,7 +7,7 @@ use autoradio_store::{ConsensusError, Proposed, Role, RpcKind};
 
 use crate::{Cluster, PATIENCE, eventually};
 
-/// For calls that are expected to fail.
+/// The timeout for calls that are expected to fail.
 const LIMIT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -85,7 +85,7 @@ async fn a_node_that_was_away_too_long_is_brought_up_by_a_snapshot() {
     let leader = cluster.leader().await;
     let away = (1..=3).find(|id| *id != leader).unwrap();
     cluster.stop(away).await;
-    // Several pieces' worth of state.
+    // Enough state for several snapshot chunks.
     let large = "x".repeat(1_000_000);
     for i in 0..5 {
         cluster.put(&format!("large{i}"), &large).await;
@@ -93,17 +93,17 @@ async fn a_node_that_was_away_too_long_is_brought_up_by_a_snapshot() {
     for i in 0..200 {
         cluster.put("a", &i.to_string()).await;
     }
-    // Whoever leads when it comes back has nothing left of what it missed.
+    // Purge the missed entries on both nodes, because either may be the leader when the third returns.
     for id in (1..=3).filter(|id| *id != away) {
         cluster.node(id).snapshot_now(PATIENCE).await.unwrap();
-        eventually("its log begins later", || async { (cluster.node(id).status().purged_index > 100).then_some(()) })
+        eventually("the log to be purged", || async { (cluster.node(id).status().purged_index > 100).then_some(()) })
             .await;
     }
     cluster.start(away).await.unwrap();
     cluster.wait_value(away, "a", "199").await;
     cluster.wait_restored(away, 100).await;
     assert!((0..5).all(|i| cluster.get(away, &format!("large{i}")).as_ref() == Some(&large)));
-    // And it starts again from that snapshot.
+    // The node can also restart from the installed snapshot.
     cluster.stop(away).await;
     cluster.start(away).await.unwrap();
     cluster.wait_value(away, "a", "199").await;
@@ -122,10 +122,10 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
     cluster.node(leader).set_learner(5, "http://host5:2380".into(), PATIENCE).await.unwrap();
     cluster.node(leader).set_voters(vec![1, 2, 3, 4, 5], PATIENCE).await.unwrap();
     eventually("five voters", || async { (cluster.node(5).status().voters.len() == 5).then_some(()) }).await;
-    // An address changes.
+    // Change a node's address.
     cluster.node(leader).set_learner(4, "http://elsewhere:2380".into(), PATIENCE).await.unwrap();
     assert_eq!(cluster.node(leader).status().addresses[&4], "http://elsewhere:2380");
-    // Five survive two.
+    // Five voters survive the loss of two.
     let gone: Vec<_> = (1..=5).filter(|id| *id != leader).take(2).collect();
     for id in &gone {
         cluster.cut(*id);
@@ -139,7 +139,7 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
-    // Five: more voters than candidate and old leader must be won over.
+    // With five voters, the target needs more votes than its own and the old leader's.
     for voters in [3, 5] {
         let cluster = Cluster::of(voters).await;
         for round in 0..3 {
@@ -179,7 +179,7 @@ async fn who_cannot_lead_is_not_handed_leadership() {
     let elsewhere = cluster.node(follower).hand_over(None, LIMIT).await;
     assert!(matches!(elsewhere, Err(ConsensusError::NotLeader { .. })), "{elsewhere:?}");
     assert_eq!(cluster.node(leader).hand_over(Some(leader), PATIENCE).await.unwrap(), leader);
-    // A voter that is cut off: it comes to nothing, and the leader leads on.
+    // A transfer to an isolated voter fails, and the leader stays.
     cluster.cut(follower);
     let dead = cluster.node(leader).hand_over(Some(follower), Duration::from_millis(500)).await;
     assert!(dead.is_err(), "{dead:?}");
@@ -187,11 +187,11 @@ async fn who_cannot_lead_is_not_handed_leadership() {
     assert_eq!(cluster.leader().await, leader);
 }
 
-/// It waited for a time of its own, while the candidate asked in vain again and again: seconds without a leader.
+/// If the node with the longer log waited for its own timeout, the cluster would have no leader for seconds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_refuses_a_candidate_for_its_shorter_log_stands_at_once() {
     let mut cluster = Cluster::empty(5_000);
-    // By themselves the others would stand in some minutes.
+    // Only node 2 has a short election timeout. The others would wait for minutes.
     cluster.adjust = |options| {
         let most = if options.dir.ends_with("2") { 401 } else { 400_000 };
         options.election = (Duration::from_millis(400), Duration::from_millis(most));
@@ -206,17 +206,19 @@ async fn who_refuses_a_candidate_for_its_shorter_log_stands_at_once() {
     cluster.wait_value(3, "a", "2").await;
     cluster.stop(1).await;
     cluster.heal();
-    eventually("the one with more leads", || async { (cluster.node(3).status().role == Role::Leader).then_some(()) })
-        .await;
+    eventually("node 3 to become the leader", || async {
+        (cluster.node(3).status().role == Role::Leader).then_some(())
+    })
+    .await;
     cluster.put("a", "3").await;
     cluster.wait_value(2, "a", "3").await;
 }
 
-/// It was given up after a heartbeat and sent again for ever, and with it everything after it.
+/// An append that timed out after one heartbeat interval would be resent forever, and block all later entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
     let cluster = Cluster::of(3).await;
-    // A leader that nobody has heard yet may be replaced.
+    // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
     let before = cluster.leader().await;
     let term = cluster.node(before).status().term;
@@ -231,18 +233,21 @@ async fn a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader() {
     assert_eq!(cluster.node(before).status().term, term);
 }
 
-/// Whom nobody reached missed the leader, stood again and again with higher terms, and the leader voted for it.
+/// Without a pre-vote, the unreachable node would keep starting elections with higher terms and depose the leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
     let cluster = Cluster::of(3).await;
-    // A leader that nobody has heard yet may be replaced.
+    // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let closed = leader % 3 + 1;
     cluster.close(closed);
-    eventually("it misses the leader", || async { cluster.node(closed).status().leader.is_none().then_some(()) }).await;
-    // It has asked several times by then.
+    eventually("the node to lose its leader", || async {
+        cluster.node(closed).status().leader.is_none().then_some(())
+    })
+    .await;
+    // These writes take long enough for several pre-votes.
     for i in 0..100 {
         cluster.put(&format!("k{i}"), "v").await;
     }
@@ -250,11 +255,11 @@ async fn a_node_that_nobody_reaches_costs_nobody_the_leader() {
     cluster.heal();
     cluster.wait_value(closed, "k99", "v").await;
     let after = cluster.node(leader).status();
-    assert_eq!((after.role, after.term), (Role::Leader, before), "also when it is back");
+    assert_eq!((after.role, after.term), (Role::Leader, before), "the node's return causes no election");
 }
 
-/// It went on as a leader that nobody heard, and refused all others for their shorter logs; and the third was dead. Two of three lived,
-/// and reached each other, without a leader for good.
+/// The old leader has the longest log, another node has a higher term, and the third is dead. Unless the old leader
+/// learns of that term and campaigns again, the two live nodes never elect a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_was_voted_out_by_half_an_election_stands_again() {
     let cluster = Cluster::of(3).await;
@@ -265,8 +270,8 @@ async fn a_leader_that_was_voted_out_by_half_an_election_stands_again() {
     cluster.lose(RpcKind::Vote);
     cluster.cut(old);
     let put = Command::Put(PutRequest { key: "a".into(), value: "2".into(), ..PutRequest::default() });
-    assert!(cluster.node(old).propose(&put, LIMIT).await.is_err(), "only its own log has it");
-    let candidate = eventually("another stands, and is not voted for", || async {
+    assert!(cluster.node(old).propose(&put, LIMIT).await.is_err(), "the entry is only in the old leader's log");
+    let candidate = eventually("another node to start an election", || async {
         let stands = others.into_iter().find(|id| cluster.node(*id).status().term > before);
         stands.filter(|_| !cluster.node(old).leads())
     })
@@ -275,10 +280,10 @@ async fn a_leader_that_was_voted_out_by_half_an_election_stands_again() {
     cluster.stop(third).await;
     cluster.heal();
     cluster.put("b", "1").await;
-    assert_eq!(cluster.get(old, "a").as_deref(), Some("2"), "who has more of the log was elected");
+    assert_eq!(cluster.get(old, "a").as_deref(), Some("2"), "the node with the longer log was elected");
 }
 
-/// The next leader was replaced against what the voters had promised it.
+/// Obeying the request would replace the current leader while its lease is still valid.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wish_of_an_earlier_leader_that_comes_late_is_not_followed() {
     let cluster = Cluster::of(3).await;
@@ -294,7 +299,7 @@ async fn a_wish_of_an_earlier_leader_that_comes_late_is_not_followed() {
     assert_eq!((cluster.leader().await, cluster.node(leader).status().term), (leader, before));
 }
 
-/// A notice may come late, of a leader that is none any more, or before the entry: it is an append like any other.
+/// A notice is an ordinary append. It may arrive late, come from a deposed leader, or precede its entry.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_notice_of_commit_does_no_harm_whatever_it_says() {
     let cluster = Cluster::of(3).await;
@@ -305,7 +310,7 @@ async fn a_notice_of_commit_does_no_harm_whatever_it_says() {
     let take = async |index, notice| cluster.node(follower).take_commit_notice(index, notice).await.unwrap();
     take(proposed.index, notice(&proposed)).await;
     cluster.wait_value(follower, "a", "1").await;
-    // Of an earlier leader; of an entry that is not there; the same again.
+    // Notices from an earlier leader, for a missing entry, and a duplicate.
     for (said, told) in [
         (Proposed { term: 0, index: 2, ..proposed.clone() }, proposed.index + 1),
         (Proposed { index: proposed.index + 100, ..proposed.clone() }, proposed.index + 2),
@@ -318,3 +323,5 @@ async fn a_notice_of_commit_does_no_harm_whatever_it_says() {
     assert_eq!(cluster.node(follower).status().fatal, None);
     assert!(cluster.node(follower).take_commit_notice(u64::MAX, "?".into()).await.is_err());
 }
+
+//~ LIMIT>SHORT_TIMEOUT wish>request said>claimed told>notice_index handing>transfer stands>campaigning a_follower_names_the_leader_and_reads_are_barred_until_applied>follower_names_the_leader_and_reads_after_the_read_index a_node_that_was_away_too_long_is_brought_up_by_a_snapshot>lagging_node_catches_up_from_a_snapshot who_cannot_lead_is_not_handed_leadership>transfer_to_ineligible_node_fails who_refuses_a_candidate_for_its_shorter_log_stands_at_once>voter_with_longer_log_campaigns_at_once a_large_value_over_a_slow_line_arrives_and_costs_nobody_the_leader>large_value_on_slow_link_causes_no_election a_node_that_nobody_reaches_costs_nobody_the_leader>unreachable_node_does_not_depose_the_leader a_leader_that_was_voted_out_by_half_an_election_stands_again>leader_deposed_by_failed_election_campaigns_again a_wish_of_an_earlier_leader_that_comes_late_is_not_followed>stale_take_over_request_is_refused a_notice_of_commit_does_no_harm_whatever_it_says>stale_or_wrong_commit_notice_is_harmless

@@ -1,4 +1,4 @@
-//! The content of sound files: on disk while it exists, and gone from the data folder after it was deleted.
+//! The content of audio files is stored on disk, and is erased from the data folder after deletion.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use autoradio_store::ConsensusError;
 
 use crate::{Cluster, PATIENCE, eventually};
 
-/// More than both files of the journal take, with a short last piece.
+/// Larger than both journal files together, and with a short last chunk.
 const FILE_BYTES: usize = 18 * FILE_PIECE_BYTES + 1_600;
 
 fn marker(content: ContentId) -> String {
@@ -25,7 +25,7 @@ fn sound(content: ContentId) -> Vec<u8> {
     marker(content).repeat(FILE_BYTES / marker(content).len()).into_bytes()
 }
 
-/// The commands here can be repeated safely.
+/// Proposes a command and retries on timeouts. All commands in these tests are idempotent.
 pub(crate) async fn propose(cluster: &Cluster, command: Command) {
     eventually("a proposal", || async {
         match cluster.node(cluster.leader().await).propose(&command, PATIENCE).await {
@@ -80,7 +80,7 @@ async fn assert_on_disk(cluster: &Cluster, node: u64, content: ContentId) {
     assert!(pieces.iter().map(|piece| piece.load().unwrap()).collect::<Vec<_>>().concat() == sound(content));
 }
 
-/// The files below `dir` that hold some of a sound. Files may vanish while they are read.
+/// The files under `dir` that contain any part of `content`. Files may vanish while they are read.
 fn holders(dir: &Path, content: ContentId) -> Vec<PathBuf> {
     let holds =
         |path: &Path| fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(&marker(content)));
@@ -132,7 +132,7 @@ async fn deleted_content_leaves_every_folder_also_that_of_a_node_that_was_down()
     for node in [1, 2] {
         wait_erased(&cluster, node, 1).await;
     }
-    // The others have purged the entries that it lacks, so it installs a snapshot.
+    // The other nodes have purged the entries that node 3 lacks, so it installs a snapshot.
     cluster.start(3).await.unwrap();
     for node in 1..=3 {
         assert_on_disk(&cluster, node, 2).await;
@@ -148,7 +148,7 @@ async fn raising_the_level_erases_content_that_was_deleted_before() {
     upload(&cluster, 1).await;
     delete(&cluster, 1).await;
     let folder = cluster.folder(1);
-    assert!(holders(&folder.join("log/entries"), 1).is_empty(), "the release before could not open the folder");
+    assert!(holders(&folder.join("log/entries"), 1).is_empty(), "the previous release cannot open entry files");
     assert!(holders(&folder, 1).contains(&folder.join("file-content")));
     raise(&cluster, Level::THIRD).await;
     // sled keeps the bytes of removed entries until it reuses their space.
@@ -185,7 +185,7 @@ async fn damaged_content_file_stops_the_node_and_a_restart_repairs_it() {
         let file = fs::File::options().write(true).open(cluster.folder(1).join("file-content")).unwrap();
         file.write_all_at(b"?", 100).unwrap();
         if read_by_command {
-            let Command::Put(put) = put_file_piece(1, 0, "".into()) else { panic!("a piece is put") };
+            let Command::Put(put) = put_file_piece(1, 0, "".into()) else { panic!("expected a put command") };
             let rewrite = Command::Put(autoradio_machine::PutRequest { ignore_value: true, ..put });
             let failed = cluster.node(1).propose(&rewrite, PATIENCE).await.unwrap_err();
             assert!(!matches!(failed, ConsensusError::Refused(_)), "other nodes would apply it: {failed}");
@@ -212,3 +212,5 @@ async fn damaged_or_missing_entry_file_is_noticed_at_the_start() {
         assert!(matches!(error, autoradio_store::StoreError::MovedAside { .. }), "{error}");
     }
 }
+
+//~ holders>files_containing

@@ -1,7 +1,8 @@
 //! Data folders of every earlier snapshot format open in this version.
 //!
-//! `tests/fixtures/NAME.folder` is a node's folder, packed, in whose store the key `kept` has the value `NAME`. A new one is
-//! made by `AUTORADIO_FIXTURE=NAME cargo test -p autoradio-store --test store keep_this_format -- --ignored`.
+//! `tests/fixtures/NAME.folder` is a packed node folder in which the key `kept` has the value `NAME`. To create one,
+//! run
+//! `AUTORADIO_FIXTURE=NAME cargo test -p autoradio-store --test store keep_this_format -- --ignored`.
 
 use std::{
     fs,
@@ -14,12 +15,12 @@ use autoradio_store::{Consensus, StoreError};
 use crate::Cluster;
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures");
-/// Shorter runs of a byte are not worth being told apart.
+/// The shortest run of equal bytes that is worth run-length encoding.
 const RUN_MIN: usize = 16;
 /// The snapshot format of release `ff069e2`.
 const FIRST_RELEASED_FORMAT: u8 = 4;
 
-/// A file: its path, its bytes as runs of one byte, or as they are.
+/// A file's path and its run-length encoded contents.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Packed {
     path: String,
@@ -80,7 +81,7 @@ fn unpack_folder(packed: &[Packed], dir: &Path) {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, unpack(&file.parts)).unwrap();
     }
-    // sled wants it, and an empty folder is not packed.
+    // sled needs this folder, and empty folders are not packed.
     fs::create_dir_all(dir.join("log/blobs")).unwrap();
 }
 
@@ -117,7 +118,7 @@ fn every_released_snapshot_format_has_a_fixture() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_folder_of_each_format_opens_with_all_it_had() {
     let all = fixtures();
-    assert!(all.iter().any(|(name, _)| name == "format-1"), "the first format is kept");
+    assert!(all.iter().any(|(name, _)| name == "format-1"), "the oldest fixture exists");
     for (name, packed) in all {
         let dir = tempfile::tempdir().unwrap();
         unpack_folder(&packed, &dir.path().join("unpacked"));
@@ -125,7 +126,7 @@ async fn the_folder_of_each_format_opens_with_all_it_had() {
         let mut cluster = Cluster::below(dir.path(), 20);
         cluster.cluster_id = identity.cluster_id;
         cluster.homes.insert(identity.node_id, dir.path().join("unpacked"));
-        // Twice: what an older program wrote, and what this one made of it.
+        // Open the folder twice: as the older release wrote it, and as this release left it.
         for round in 0..2 {
             cluster.start(identity.node_id).await.unwrap_or_else(|error| panic!("{name}, {round}: {error}"));
             cluster.leader().await;
@@ -152,12 +153,12 @@ async fn a_snapshot_of_a_newer_format_says_what_to_do() {
         bytes[body..].copy_from_slice(&checksum);
         fs::write(path, bytes).unwrap();
     }
-    let error = cluster.start(1).await.expect_err("it is newer");
+    let error = cluster.start(1).await.expect_err("the snapshot format is too new");
     assert!(matches!(error, StoreError::Newer { .. }) && error.to_string().contains("upgrade autoradio"), "{error}");
-    assert!(cluster.folder(1).join("log").exists(), "it is not damaged, and stays where it is");
+    assert!(cluster.folder(1).join("log").exists(), "the folder must not be quarantined");
 }
 
-/// Packs the folder that `AUTORADIO_FIXTURE_FROM` names, or that of a node that lives a little now.
+/// Packs the folder named by `AUTORADIO_FIXTURE_FROM`, or by default that of a new node after a short workload.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "makes a fixture"]
 async fn keep_this_format() {
@@ -181,3 +182,5 @@ async fn keep_this_format() {
     fs::create_dir_all(FIXTURES).unwrap();
     fs::write(Path::new(FIXTURES).join(format!("{name}.folder")), postcard::to_allocvec(&packed).unwrap()).unwrap();
 }
+
+//~ Packed>PackedFile the_folder_of_each_format_opens_with_all_it_had>every_fixture_opens_with_its_data a_snapshot_of_a_newer_format_says_what_to_do>newer_snapshot_format_asks_for_upgrade

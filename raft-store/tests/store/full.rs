@@ -1,4 +1,4 @@
-//! Disks that are full, or fail.
+//! Tests with full, failing and stalled disks.
 
 use std::{
     collections::BTreeMap,
@@ -14,17 +14,17 @@ use crate::{Cluster, PATIENCE, eventually, rot::copy};
 
 const LIMIT: Duration = Duration::from_secs(150);
 const CALL: Duration = Duration::from_secs(2);
-/// Set for a test that was started again in a process of its own.
+/// Set when a test has re-executed itself in a separate process.
 const OWN_PROCESS: &str = "AUTORADIO_OWN_PROCESS";
 const MIB: u64 = 1 << 20;
 const RESERVE_BYTES: u64 = 16 * MIB;
 const ROOMY_BYTES: u64 = 256 * MIB;
 
-/// Nodes with a disk each; `None` if the test is skipped for lack of FUSE.
+/// A cluster with one faulty disk per node. Its constructors return `None` if FUSE is unavailable.
 struct Disks {
     cluster: Cluster,
     disks: BTreeMap<NodeId, Disk>,
-    // Last: the nodes are gone by then.
+    // Declared last, so that the nodes are dropped before their disks are unmounted.
     _mounts: Vec<(Mounted, tempfile::TempDir)>,
 }
 
@@ -52,7 +52,7 @@ impl Disks {
         Some(Self { cluster, disks, _mounts: mounts })
     }
 
-    /// Leaves a disk so much room beyond what is used, and waits until its node has noticed.
+    /// Sets the free space on a node's disk, and waits until the node has noticed.
     async fn leave(&self, id: NodeId, bytes: u64) {
         let disk = &self.disks[&id];
         disk.set_capacity(disk.used_bytes() + bytes);
@@ -60,7 +60,7 @@ impl Disks {
         eventually("the node notices", || async { (self.cluster.node(id).space().full == full).then_some(()) }).await;
     }
 
-    /// Waits until a node has stopped by itself, and says why.
+    /// Waits until a node has stopped, and asserts that it blames its storage.
     async fn stopped_for_its_disk(&self, id: NodeId) {
         let status = eventually("the node stops", || async {
             let status = self.cluster.node(id).status();
@@ -95,7 +95,7 @@ async fn a_full_follower_holds_nobody_up_and_catches_up_when_there_is_room() {
     }
     let status = all.cluster.node(full).status();
     assert_eq!(status.fatal, None);
-    assert_eq!(all.cluster.get(full, "a").as_deref(), Some("0"), "it takes nothing");
+    assert_eq!(all.cluster.get(full, "a").as_deref(), Some("0"), "a full follower accepts no entries");
     assert!(all.disks[&full].used_bytes() <= used + 2 * MIB);
     all.leave(full, ROOMY_BYTES).await;
     all.cluster.wait_value(full, "a", "20").await;
@@ -114,7 +114,7 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     })
     .await;
     all.cluster.put("a", "2").await;
-    // Now two of three.
+    // Fill a second disk, so that a majority is full.
     let other = (1..=3).find(|id| *id != old && *id != new).unwrap();
     all.leave(other, MIB).await;
     let refused = eventually("changes are refused", || async {
@@ -126,7 +126,7 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     })
     .await;
     println!("refused: {refused}");
-    // Reads go on, and so do the nodes.
+    // Reads still work, and no node stops.
     eventually("a read", || async {
         let leader = all.cluster.leader().await;
         all.cluster.node(leader).read_index(CALL).await.ok()
@@ -135,7 +135,7 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     assert!((1..=3).all(|id| all.cluster.node(id).status().fatal.is_none()));
     all.leave(old, ROOMY_BYTES).await;
     all.leave(other, ROOMY_BYTES).await;
-    let done = eventually("changes are taken again", || async {
+    let done = eventually("changes are accepted again", || async {
         let leader = all.cluster.leader().await;
         all.cluster.node(leader).propose(&put("4"), CALL).await.ok()
     })
@@ -147,7 +147,7 @@ async fn a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room(
     all.stop().await;
 }
 
-/// Who would follow could serve no reads: its own first entry would not be committed.
+/// A successor could not commit its first entry, so it could not serve reads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_reads() {
     let Some(all) = Disks::of(3).await else { return };
@@ -156,7 +156,7 @@ async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_re
     all.leave(follower, MIB).await;
     all.cluster.put("a", "1").await;
     all.leave(leader, MIB).await;
-    // Longer than it takes to hand on.
+    // Keep checking for longer than a leadership transfer would take.
     let begun = Instant::now();
     while begun.elapsed() < CALL {
         let refused = all.cluster.node(leader).propose(&put("2"), CALL).await;
@@ -164,12 +164,12 @@ async fn a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_re
         all.cluster.node(leader).read_index(PATIENCE).await.expect("a read");
     }
     all.leave(follower, ROOMY_BYTES).await;
-    eventually("now it hands on", || async { (all.cluster.leader().await != leader).then_some(()) }).await;
+    eventually("the leadership transfer", || async { (all.cluster.leader().await != leader).then_some(()) }).await;
     all.cluster.put("a", "3").await;
     all.stop().await;
 }
 
-/// A leader kept its log for a follower that could not take it, until its own disk was full as well.
+/// Otherwise the leader would keep its log for the full follower until its own disk filled up too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
     let adjust = |options: &mut Options| {
@@ -185,7 +185,7 @@ async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
     for i in 0..200 {
         all.cluster.put("a", &i.to_string()).await;
     }
-    eventually("the log is cut", || async {
+    eventually("the log is purged", || async {
         all.cluster.put("b", "1").await;
         (all.cluster.node(leader).status().purged_index > has + 50).then_some(())
     })
@@ -195,7 +195,7 @@ async fn a_full_follower_does_not_keep_the_leaders_log_from_being_cut() {
     all.stop().await;
 }
 
-/// Its heartbeats went on, and nothing could be changed for as long as its disk hung.
+/// If the leader kept sending heartbeats, no change could be made for as long as its disk was stalled.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_hangs_is_replaced() {
     let Some(all) = Disks::of(3).await else { return };
@@ -204,13 +204,13 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
     all.disks[&hung].set_faults(Faults { sync_delay: Duration::from_secs(15), ..Faults::default() });
     let (node, began) = (all.cluster.node(hung), Instant::now());
     let waits = tokio::spawn(async move { node.propose(&put("2"), CALL).await });
-    eventually("another leads", || async {
+    eventually("a new leader", || async {
         let others = (1..=3).filter(|id| *id != hung);
         others.into_iter().find(|id| all.cluster.node(*id).status().role == Role::Leader)
     })
     .await;
-    println!("another leads after {:?}", began.elapsed());
-    assert!(waits.await.unwrap().is_err(), "nobody knows of it");
+    println!("new leader after {:?}", began.elapsed());
+    assert!(waits.await.unwrap().is_err(), "the stalled leader must not acknowledge the write");
     assert!(!all.cluster.node(hung).leads());
     all.disks[&hung].set_faults(Faults::default());
     all.cluster.put("a", "3").await;
@@ -218,7 +218,7 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
     all.stop().await;
 }
 
-/// What the watch is there to prevent: the node stops for good, in words, and comes back when the disk does.
+/// After an IO error, the node stops with a clear error. It starts again once the disk works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_all_it_acknowledged() {
     let Some(mut all) = Disks::of(1).await else { return };
@@ -232,7 +232,7 @@ async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_a
         assert!(refused.is_err(), "{refused:?}");
         all.stopped_for_its_disk(1).await;
         all.cluster.abandon(1).await;
-        // It does not start on a disk that fails, and is not taken for damaged.
+        // Starting on a failing disk may fail, but must not be reported as corruption.
         if let Err(error) = all.cluster.start(1).await {
             assert!(matches!(error, StoreError::Io { .. }), "{error}");
         } else {
@@ -249,12 +249,12 @@ async fn a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_a
     all.stop().await;
 }
 
-/// The journal has its room already: what fails on a full disk is the database, behind everybody's back.
+/// The journal is preallocated, so on a full disk it is the background checkpoint that fails.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_and_nothing_is_lost() {
+async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
     // sled hangs here while it holds its process-wide lock, which would block the other tests of a plain `cargo test`.
     if std::env::var_os(OWN_PROCESS).is_none() {
-        let name = "full::a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_and_nothing_is_lost";
+        let name = "full::checkpoint_on_full_disk_stops_the_node_and_loses_nothing";
         let mut child = std::process::Command::new(std::env::current_exe().unwrap());
         let ran = child.args(["--exact", name]).env(OWN_PROCESS, "1").stderr(Stdio::inherit()).output().unwrap();
         let report = String::from_utf8_lossy(&ran.stdout);
@@ -275,14 +275,14 @@ async fn a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_a
         }
         acknowledged = number;
     }
-    assert!((10..499).contains(&acknowledged), "the journal alone takes {acknowledged}");
+    assert!((10..499).contains(&acknowledged), "{acknowledged} writes fitted into the journal");
     all.stopped_for_its_disk(1).await;
     all.cluster.abandon(1).await;
-    // sled never comes back from this in the same process: what is left is looked at by another, which must start on it.
+    // sled cannot recover from this in the same process, so a second process starts a node on a copy of the folder.
     let left = tempfile::tempdir().unwrap();
     copy(&all.cluster.folder(1), &left.path().join("1"));
     let looked_at = std::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "full::what_is_left_has_all_that_was_acknowledged", "--ignored", "--nocapture"])
+        .args(["--exact", "full::copied_folder_has_all_acknowledged_writes", "--ignored", "--nocapture"])
         .envs([
             ("AUTORADIO_LEFT", left.path().as_os_str()),
             ("AUTORADIO_ACKNOWLEDGED", acknowledged.to_string().as_ref()),
@@ -293,8 +293,8 @@ async fn a_database_that_has_no_room_for_what_is_in_the_journal_stops_the_node_a
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "started by the test before, in a process of its own"]
-async fn what_is_left_has_all_that_was_acknowledged() {
+#[ignore = "the previous test runs this in a separate process"]
+async fn copied_folder_has_all_acknowledged_writes() {
     let left = std::env::var("AUTORADIO_LEFT").expect("AUTORADIO_LEFT is a folder");
     let acknowledged = std::env::var("AUTORADIO_ACKNOWLEDGED").expect("AUTORADIO_ACKNOWLEDGED is a number");
     let acknowledged: u32 = acknowledged.parse().expect("a number");
@@ -307,3 +307,5 @@ async fn what_is_left_has_all_that_was_acknowledged() {
     assert!(found == acknowledged || found == acknowledged + 1, "{found}, and {acknowledged} were acknowledged");
     cluster.stop(1).await;
 }
+
+//~ LIMIT>MOUNT_TIMEOUT CALL>CALL_TIMEOUT leave>set_free_space stopped_for_its_disk>wait_for_storage_failure looked_at>verification a_full_follower_holds_nobody_up_and_catches_up_when_there_is_room>full_follower_blocks_no_writes_and_catches_up_later a_full_leader_hands_on_and_a_full_majority_refuses_until_there_is_room>full_leader_transfers_and_full_majority_refuses_changes a_leader_that_fills_up_where_another_has_no_room_leads_on_and_serves_reads>full_leader_without_successor_keeps_serving_reads a_full_follower_does_not_keep_the_leaders_log_from_being_cut>full_follower_does_not_block_log_purge a_disk_that_fails_under_the_log_stops_the_node_and_it_comes_back_with_all_it_acknowledged>disk_failure_stops_the_node_and_loses_no_acknowledged_write

@@ -1,5 +1,4 @@
-//! Panics within the consensus: the status channel closed without a word, and the node went on as a leader that carried
-//! nothing out.
+//! A panic inside the consensus must stop it visibly. Otherwise the node would remain a leader that applies nothing.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +24,7 @@ use crate::{PATIENCE, eventually};
 
 type Cells = BTreeMap<(Tree, Vec<u8>), Vec<u8>>;
 
-/// A disk in memory, a watcher of the machine and the others, of which each panics when told to.
+/// An in-memory disk, snapshot store, observer and transport. The disk and the observer can be made to panic.
 #[derive(Default)]
 struct All {
     cells: Mutex<Cells>,
@@ -54,7 +53,7 @@ impl Disk for All {
     }
 
     fn write(&self, tree: Tree, written: Vec<Cell>) -> io::Result<()> {
-        assert!(!self.disk_panics.load(Ordering::SeqCst), "on purpose, in the consensus' own task");
+        assert!(!self.disk_panics.load(Ordering::SeqCst), "deliberate panic in the Raft task");
         let mut cells = self.cells.lock().unwrap();
         for (key, value) in written {
             match value {
@@ -93,7 +92,7 @@ impl Files for All {
 
 impl Observer for All {
     fn applied(&self, _: &Machine, _: LogIndex, _: &[Event]) {
-        assert!(!self.observer_panics.load(Ordering::SeqCst), "on purpose, in the machine's task");
+        assert!(!self.observer_panics.load(Ordering::SeqCst), "deliberate panic in the state machine task");
     }
     fn restored(&self, _: &Machine, _: LogIndex) {}
 }
@@ -111,7 +110,7 @@ impl Transport for All {
     }
 }
 
-/// A leader of itself alone.
+/// Starts a single-node cluster and waits until it accepts writes.
 async fn leader() -> (Consensus, Arc<All>) {
     let all = Arc::new(All::default());
     let identity = Identity { cluster_id: 1, node_id: 1 };
@@ -127,7 +126,7 @@ fn put() -> Command {
     Command::Put(PutRequest { key: "key".into(), value: "value".into(), ..PutRequest::default() })
 }
 
-/// Whatever panics, the consensus says that it is over, and leads nobody.
+/// Proposes a command, and asserts that the consensus stops with `reason` and gives up leadership.
 async fn ends(node: &Consensus, reason: &str) {
     let mut status = node.watch_status();
     let command = put();
@@ -135,7 +134,7 @@ async fn ends(node: &Consensus, reason: &str) {
     let over = tokio::time::timeout(PATIENCE, status.until(|status| status.fatal.is_some()));
     let (proposed, over) = tokio::join!(proposed, over);
     assert!(proposed.is_err());
-    let over = over.expect("it is told in time").expect("it is told why");
+    let over = over.expect("the status changes in time").expect("the final status has a fatal error");
     assert!(over.fatal.as_deref().is_some_and(|fatal| fatal.contains(reason)), "{over:?}");
     for status in [over, node.status()] {
         assert!(status.role != Role::Leader && status.leader.is_none() && status.fatal.is_some(), "{status:?}");
@@ -147,12 +146,14 @@ async fn ends(node: &Consensus, reason: &str) {
 async fn a_panic_in_the_consensus_own_task_is_its_end() {
     let (node, all) = leader().await;
     all.disk_panics.store(true, Ordering::SeqCst);
-    ends(&node, "without a word").await;
+    ends(&node, "without reporting an error").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_panic_where_entries_are_applied_is_its_end() {
     let (node, all) = leader().await;
     all.observer_panics.store(true, Ordering::SeqCst);
-    ends(&node, "applies what is committed").await;
+    ends(&node, "applies committed entries").await;
 }
+
+//~ All>Mocks all>mocks ends>assert_stops over>stopped a_panic_in_the_consensus_own_task_is_its_end>panic_in_raft_task_stops_the_consensus a_panic_where_entries_are_applied_is_its_end>panic_in_apply_task_stops_the_consensus

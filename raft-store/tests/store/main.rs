@@ -1,4 +1,4 @@
-//! The consensus with several nodes in one process, over a transport in memory that can be cut.
+//! Integration tests that run several nodes in one process, over an in-memory transport that can be partitioned.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 mod auth;

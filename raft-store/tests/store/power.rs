@@ -1,7 +1,8 @@
-//! Power failures at many moments of a node's life, on a disk that loses what was not synced.
+//! Simulates power failures at many points of a workload, on a disk that loses unsynced data.
 //!
-//! The life is lived once, on a disk that records it; then it is cut at many moments, each way a power failure can go, and
-//! a node is started on what is left. `AUTORADIO_POWER_CUTS` says at how many, `AUTORADIO_POWER_SEED` at which.
+//! The workload runs once on a recording disk. Each kind of power failure is then simulated at many points of the
+//! recording, and a node is started on the surviving data. `AUTORADIO_POWER_CUTS` sets the number of failures, and
+//! `AUTORADIO_POWER_SEED` selects the points.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -11,20 +12,20 @@ use tokio::task::JoinSet;
 
 use crate::{Cluster, PATIENCE, file_content};
 
-/// A figure; what is used of it is what takes memory.
+/// The nominal capacity. Only the used part takes memory.
 const DISK_BYTES: u64 = 1 << 30;
 const LIMIT: Duration = Duration::from_secs(120);
-/// Enough for all four kinds of loss in each third of a life.
+/// Enough for all four kinds of loss in each third of the workload.
 const CUTS: u64 = 36;
 const WRITES: u64 = 150;
-/// Small, so that there are snapshots and purges in a short life.
+/// Small, so that a short workload includes snapshots and purges.
 pub(crate) const SNAPSHOT_EVERY: u64 = 20;
 
 pub(crate) fn setting(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
 
-/// What is written as the `number`th value: mostly small; some are so large that sled puts them into files of their own.
+/// The value of write `number`. Most are small, and some are large enough that sled stores them as blobs.
 pub(crate) fn value(number: u64) -> String {
     let length = match number % 10 {
         3 => 40_000,
@@ -34,7 +35,7 @@ pub(crate) fn value(number: u64) -> String {
     format!("{number} {}", "x".repeat(length))
 }
 
-/// A node's life, with three restarts.
+/// Runs the workload on one node, and restarts the node after every 40 writes.
 async fn live(disk: &Disk, dir: &Path, writes: u64) {
     let mut cluster = Cluster::below(dir, SNAPSHOT_EVERY);
     cluster.adjust = |options| options.erase_after = Duration::ZERO;
@@ -43,7 +44,7 @@ async fn live(disk: &Disk, dir: &Path, writes: u64) {
     file_content::init(&cluster, Level::THIRD).await;
     for number in 1..=writes {
         if number % 5 == 0 {
-            // File content takes another way into the log, and overwriting it starts an erasure.
+            // File content takes a different path into the log, and overwriting it starts an erasure.
             file_content::propose(&cluster, put_file_piece(1, 0, vec![7; 50_000].into())).await;
         }
         if number == 100 {
@@ -60,7 +61,7 @@ async fn live(disk: &Disk, dir: &Path, writes: u64) {
     cluster.stop(1).await;
 }
 
-/// How a node that starts on what a power failure left fares; else what is wrong.
+/// Runs [`check_recovery`] on the data that survived a power failure.
 async fn look(cut: Cut, patience: Duration) -> Result<&'static str, String> {
     let dir = tempfile::tempdir().unwrap();
     cut.left.write_out(dir.path()).unwrap();
@@ -68,38 +69,38 @@ async fn look(cut: Cut, patience: Duration) -> Result<&'static str, String> {
     judge(dir.path(), mark, patience).await.map_err(|wrong| format!("event {at}, {loss:?}: {wrong}"))
 }
 
-/// Whether node 1, started below `dir`, has what was acknowledged (the value of that number), or refuses in words that
-/// help; else what is wrong.
+/// Starts node 1 under `dir`. The node must either have write number `acknowledged`, or refuse to start with recovery
+/// advice. Returns a label for the outcome, or a description of the failure.
 pub(crate) async fn judge(dir: &Path, acknowledged: Option<u64>, patience: Duration) -> Result<&'static str, String> {
     let mut cluster = Cluster::below(dir, SNAPSHOT_EVERY);
     if acknowledged.is_some() && !cluster.folder(1).join("identity").exists() {
-        return Err("nothing is left".into());
+        return Err("the identity file was lost".into());
     }
     match cluster.start(1).await {
         Ok(()) => {}
         Err(error) => {
-            let helps = ["join anew", "when others run", "upgrade autoradio"];
+            let helps = ["join again", "while other nodes are running", "upgrade autoradio"];
             if !helps.iter().any(|words| error.to_string().contains(words)) {
-                return Err(format!("it does not start, and does not say what to do: {error}"));
+                return Err(format!("the node does not start and gives no recovery advice: {error}"));
             }
             println!("{error}");
             return Ok("refused");
         }
     }
     let Some(acknowledged) = acknowledged else {
-        // Whether it knows of its cluster yet is all the same.
+        // Nothing was acknowledged yet, so it does not matter whether the bootstrap survived.
         cluster.stop(1).await;
         return Ok("young");
     };
     if tokio::time::timeout(patience, cluster.leader()).await.is_err() {
-        return Err("nobody leads".into());
+        return Err("no leader was elected".into());
     }
     cluster.put("after", "1").await;
     let found = cluster.get(1, "n");
     let number = found.as_deref().and_then(|text| text.split(' ').next()?.parse::<u64>().ok()).unwrap_or(0);
     cluster.stop(1).await;
     if number < acknowledged {
-        return Err(format!("{acknowledged} was acknowledged, and only {number} is left"));
+        return Err(format!("write {acknowledged} was acknowledged, but the last surviving write is {number}"));
     }
     if found != Some(value(number)) {
         return Err("the value is not what was written".into());
@@ -107,7 +108,8 @@ pub(crate) async fn judge(dir: &Path, acknowledged: Option<u64>, patience: Durat
     Ok("whole")
 }
 
-/// How each cut ended, a few looked at at a time: most of each is waiting for an election.
+/// Checks `count` power failures, and returns the tally of outcomes and the failures. Several run at once, because each
+/// mostly waits for an election.
 async fn look_at_all(
     history: &History,
     count: u64,
@@ -133,7 +135,7 @@ async fn look_at_all(
     (tally, wrong)
 }
 
-/// A life as its disk recorded it; `None` if the test is skipped for lack of FUSE.
+/// Records the workload. Returns `None` if the test is skipped because FUSE is unavailable.
 async fn recorded_life(writes: u64) -> Option<History> {
     if let Some(why) = faulty_disk::missing() {
         autoradio_skip::skip(why);
@@ -153,13 +155,15 @@ async fn what_was_acknowledged_outlives_a_power_failure_at_any_moment() {
     let (tally, wrong) = look_at_all(&history, count, seed, PATIENCE).await;
     println!("{} events, {count} power failures, seed {seed}: {tally:?}", history.len());
     assert!(wrong.is_empty(), "{} of {count} lost something: {wrong:#?}", wrong.len());
-    assert!(tally.get("whole").is_some_and(|whole| whole * 2 > count), "most are survived: {tally:?}");
+    assert!(tally.get("whole").is_some_and(|whole| whole * 2 > count), "most failures must be survived: {tally:?}");
 }
 
-/// The same test must see it when a disk, or a store, does not do what an fsync asks for.
+/// Shows that the test detects a disk or store that skips fsync.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_fsync_that_is_left_out_is_caught() {
     let Some(history) = recorded_life(20).await else { return };
     let (_, wrong) = look_at_all(&history.without_file_syncs(), 12, 1, Duration::from_secs(1)).await;
     assert!(!wrong.is_empty(), "nothing was lost");
 }
+
+//~ LIMIT>MOUNT_TIMEOUT CUTS>POWER_FAILURES live>run_workload look>check_power_failure judge>check_recovery look_at_all>check_power_failures looks>checks patience>timeout recorded_life>record_workload an_fsync_that_is_left_out_is_caught>missing_fsync_is_caught

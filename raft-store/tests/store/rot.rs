@@ -1,6 +1,6 @@
-//! Turned bits in a node's files: noticed, or of no consequence.
+//! A flipped bit in a node's files must be either detected or harmless.
 //!
-//! `AUTORADIO_ROT_BITS` says how many, `AUTORADIO_ROT_SEED` which.
+//! `AUTORADIO_ROT_BITS` sets the number of flips, and `AUTORADIO_ROT_SEED` selects them.
 
 use std::{
     fs,
@@ -42,7 +42,8 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A copy with a turned bit in a byte that says something (most of sled's files is empty), and where that is.
+/// Copies a folder and flips one bit in a non-zero byte, because sled's files are mostly zeros. Also returns the
+/// location.
 fn rotten_copy(source: &Path, seed: u64) -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     copy(source, dir.path());
@@ -76,7 +77,9 @@ async fn a_turned_bit_anywhere_loses_nothing_that_was_acknowledged() {
             Err(fault) => wrong.push(format!("{what}: {fault}")),
         }
     }
-    println!("{count} turned bits, seed {seed}: {tally:?}");
+    println!("{count} flipped bits, seed {seed}: {tally:?}");
     assert!(wrong.is_empty(), "{} of {count} went unnoticed: {wrong:#?}", wrong.len());
     assert!(tally.contains_key("refused"), "no bit mattered: {tally:?}");
 }
+
+//~ dice>rng rotten_copy>corrupted_copy

@@ -1,4 +1,4 @@
-//! A folder made of a state, and a state read from a folder.
+//! Tests of `Consensus::seed` and `Consensus::salvage`.
 
 use autoradio_machine::{Machine, Member};
 use autoradio_store::{Consensus, Identity, StoreError};
@@ -21,7 +21,7 @@ async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
     for id in [1, 2] {
         cluster.stop(id).await;
     }
-    // While the daemon runs on it, nothing is read.
+    // A folder cannot be salvaged while its node is running.
     assert!(matches!(Consensus::salvage(&cluster.folder(3)).await, Err(StoreError::InUse { .. })));
     cluster.stop(3).await;
     let saved = Consensus::salvage(&cluster.folder(3)).await.unwrap();
@@ -32,7 +32,7 @@ async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
     Consensus::seed(&cluster.folder(8), &identity, "http://host8:2380", &machine).unwrap();
     let twice = Consensus::seed(&cluster.folder(8), &identity, "http://host8:2380", &machine);
     assert!(matches!(twice, Err(StoreError::Io { .. })), "{twice:?}");
-    // Alone, it leads; and it is the same again from its disk.
+    // The seeded node leads alone, and keeps its state across a restart.
     for _ in 0..2 {
         cluster.start(8).await.unwrap();
         assert_eq!(cluster.leader().await, 8);
@@ -41,7 +41,7 @@ async fn what_a_last_node_has_is_the_beginning_of_another_cluster() {
         assert_eq!(cluster.node(8).status().voters, [8]);
         cluster.stop(8).await;
     }
-    // Others learn from it as from any.
+    // A new learner can replicate from the seeded node.
     cluster.start(8).await.unwrap();
     cluster.start(9).await.unwrap();
     cluster.leader().await;
@@ -59,3 +59,5 @@ fn a_seed_that_was_cut_off_is_made_anew() {
     Consensus::seed(&dir, &Identity { cluster_id: 7, node_id: 1 }, "http://host1:2380", &machine).unwrap();
     assert!(dir.is_dir() && !folder.path().join("raft.new").exists());
 }
+
+//~ what_a_last_node_has_is_the_beginning_of_another_cluster>salvaged_state_seeds_a_new_cluster a_seed_that_was_cut_off_is_made_anew>interrupted_seed_is_redone

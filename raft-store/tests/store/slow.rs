@@ -1,4 +1,4 @@
-//! Disks on which each sync takes long.
+//! Tests with disks whose syncs are slow.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ const LIMIT: Duration = Duration::from_secs(100);
 /// Long enough for several elections, if there were any.
 const WATCHED: Duration = Duration::from_secs(8);
 
-/// Three nodes with the daemon's times, whose folders are on `disk`.
+/// An empty cluster with the daemon's timeouts, whose folders are on the mounted disk.
 fn on(mounted: &Mounted) -> Cluster {
     let mut cluster = Cluster::below(mounted.dir(), 5_000);
     cluster.adjust = |options| {
@@ -22,8 +22,8 @@ fn on(mounted: &Mounted) -> Cluster {
     cluster
 }
 
-/// Votes had to be given within half a second, and a candidate stood anew before those of its last election had come: there
-/// was no leader for as long as the disks were slow.
+/// If a candidate restarted its election before the slow votes arrived, there would be no leader for as long as the
+/// disks were slow.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn there_is_a_leader_though_each_sync_takes_a_second_and_a_half() {
     if let Some(why) = faulty_disk::missing() {
@@ -40,7 +40,7 @@ async fn there_is_a_leader_though_each_sync_takes_a_second_and_a_half() {
     cluster.cut(old);
     let began = Instant::now();
     cluster.put("after", "1").await;
-    println!("written again after {:?}", began.elapsed());
+    println!("writes resumed after {:?}", began.elapsed());
     disk.set_faults(Faults::default());
     for id in 1..=3 {
         cluster.stop(id).await;
@@ -70,9 +70,11 @@ async fn elections_do_not_flap_on_slow_disks() {
     }
     let after = cluster.node(cluster.leader().await).status().term;
     println!("{writes} writes in {WATCHED:?}, the longest {longest:?}; terms {before} to {after}");
-    // One election may be the machine's fault, which is busy with other tests; flapping is one a second or two.
+    // Allow one election, because other tests load the machine. Flapping would cause one every second or two.
     assert!(after <= before + 1, "the term went from {before} to {after} in {WATCHED:?}");
     for id in 1..=3 {
         cluster.stop(id).await;
     }
 }
+
+//~ LIMIT>MOUNT_TIMEOUT WATCHED>OBSERVATION_TIME on>cluster_on there_is_a_leader_though_each_sync_takes_a_second_and_a_half>leader_is_elected_despite_slow_syncs

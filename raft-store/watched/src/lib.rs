@@ -1,19 +1,19 @@
-//! Watch channels by their values.
+//! Deadlock-free access to tokio `watch` channels, through the extension traits [`WatchExt`] and [`WatchReceiverExt`].
 //!
-//! What tokio's `watch` hands out by `borrow` and `wait_for` is a guard of the channel's lock. Who keeps one and looks at the
-//! same channel again waits for ever as soon as a writer comes between the two, and with him every thread that writes or
-//! looks after that: a leader froze by it under ordinary writes. So guards live in this crate alone, and end before its
-//! functions do; everywhere else clippy refuses them (`disallowed-methods`).
-#![allow(clippy::disallowed_methods, reason = "the one place for them")]
+//! tokio's `borrow` and `wait_for` return a guard of the channel's read lock. A thread that holds a guard and reads the
+//! same channel again deadlocks if a writer arrives in between. Every later reader and writer then blocks too, which
+//! can freeze a leader under ordinary writes. The methods here drop their guards before they return. Clippy forbids
+//! tokio's methods in all other crates (`disallowed-methods`).
+#![allow(clippy::disallowed_methods, reason = "this crate wraps the disallowed methods")]
 
 use tokio::sync::watch::{Receiver, Sender, error::RecvError};
 
-/// What a channel has now.
+/// Reads the current value of a watch channel, from a sender or a receiver.
 pub trait Watched<T> {
-    /// Looks at it without a copy. `f` must be short, and touch no channel and no lock.
+    /// Calls `f` with the value, without cloning it. `f` must be quick and must not use any channel or lock.
     fn look<R>(&self, f: impl FnOnce(&T) -> R) -> R;
 
-    /// A copy of it.
+    /// Returns a clone of the value.
     fn value(&self) -> T
     where
         T: Clone,
@@ -34,17 +34,17 @@ impl<T> Watched<T> for Sender<T> {
     }
 }
 
-/// What is new to a receiver.
+/// Follows the changes of a watch channel.
 pub trait News<T> {
-    /// A copy of what the channel has now. It is seen then: `changed` waits for what comes after it.
+    /// Returns a clone of the value and marks it as seen, so that `changed` waits for the next one.
     fn latest(&mut self) -> T
     where
         T: Clone;
 
-    /// Waits until `is_it` says so of what the channel has (it may have it already); a copy of that.
+    /// Waits until the value satisfies `predicate`, and returns a clone of it. The current value is checked first.
     ///
     /// # Errors
-    /// Every sender is gone, and it will not come.
+    /// All senders were dropped before the predicate was satisfied.
     fn until(&mut self, is_it: impl FnMut(&T) -> bool + Send) -> impl Future<Output = Result<T, RecvError>> + Send
     where
         T: Clone + Send + Sync;
@@ -75,14 +75,16 @@ mod tests {
     #[tokio::test]
     async fn what_was_waited_for_is_a_value_and_blocks_nobody() {
         let (sender, mut receiver) = watch::channel(1);
-        let found = receiver.until(|n| *n == 1).await.expect("it is there");
-        // A guard that is kept here would make this send wait for ever.
+        let found = receiver.until(|n| *n == 1).await.expect("the initial value matches");
+        // This send would deadlock if `found` were a guard.
         sender.send_replace(found + 1);
         assert_eq!((receiver.value(), sender.value()), (2, 2));
-        assert!(receiver.has_changed().expect("it is open"));
+        assert!(receiver.has_changed().expect("the channel is open"));
         assert_eq!(receiver.latest(), 2);
-        assert!(!receiver.has_changed().expect("it is open"));
+        assert!(!receiver.has_changed().expect("the channel is open"));
         drop(sender);
-        assert!(receiver.until(|n| *n == 3).await.is_err(), "it will not come");
+        assert!(receiver.until(|n| *n == 3).await.is_err(), "the sender was dropped");
     }
 }
+
+//~ Watched>WatchExt News>WatchReceiverExt look>with_value is_it>predicate what_was_waited_for_is_a_value_and_blocks_nobody>until_does_not_hold_the_lock

@@ -1,5 +1,6 @@
-//! In place of tokio's channels: tokio's own, with a moment before each use at which another task may have its turn. What
-//! they do inside is taken for one step; the lock of a [`watch`] channel, whose guards are handed out, is not.
+//! Replaces `tokio::sync`. Each type wraps tokio's own and adds a scheduling point before every operation. The
+//! operations themselves count as atomic. The exception is the lock of a [`watch`] channel, whose guards are visible to
+//! callers.
 
 pub mod mpsc;
 pub mod oneshot;
@@ -12,23 +13,23 @@ pub use real_tokio::sync::OwnedMutexGuard;
 
 use crate::threads::turn;
 
-/// As tokio's.
+/// Wraps `tokio::sync::Mutex`.
 #[derive(Debug, Default)]
 pub struct Mutex<T>(Arc<real_tokio::sync::Mutex<T>>);
 
 impl<T> Mutex<T> {
-    /// As tokio's.
+    /// Creates an unlocked mutex.
     pub fn new(value: T) -> Self {
         Self(Arc::new(real_tokio::sync::Mutex::new(value)))
     }
 
-    /// As tokio's.
+    /// Yields to the scheduler, then locks the mutex.
     pub async fn lock(&self) -> MutexGuard<'_, T> {
         turn();
         self.0.lock().await
     }
 
-    /// As tokio's.
+    /// Yields to the scheduler, then locks the mutex and returns an owned guard.
     pub async fn lock_owned(self: Arc<Self>) -> OwnedMutexGuard<T> {
         turn();
         self.0.clone().lock_owned().await

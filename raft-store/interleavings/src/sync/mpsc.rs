@@ -1,16 +1,16 @@
-//! Channels of many senders.
+//! Replaces `tokio::sync::mpsc`.
 
 use real_tokio::sync::mpsc;
 
 use crate::threads::turn;
 
-/// As tokio's.
+/// Creates a bounded channel.
 pub fn channel<T>(most: usize) -> (Sender<T>, Receiver<T>) {
     let (sender, receiver) = mpsc::channel(most);
     (Sender(sender), Receiver(receiver))
 }
 
-/// As tokio's.
+/// Wraps `tokio::sync::mpsc::Sender`.
 #[derive(Debug)]
 pub struct Sender<T>(mpsc::Sender<T>);
 
@@ -21,33 +21,35 @@ impl<T> Clone for Sender<T> {
 }
 
 impl<T> Sender<T> {
-    /// As tokio's.
+    /// Yields to the scheduler, then sends a value.
     ///
     /// # Errors
-    /// The receiver is gone.
+    /// The receiver was dropped.
     pub async fn send(&self, value: T) -> Result<(), mpsc::error::SendError<T>> {
         turn();
         self.0.send(value).await
     }
 }
 
-/// As tokio's.
+/// Wraps `tokio::sync::mpsc::Receiver`.
 #[derive(Debug)]
 pub struct Receiver<T>(mpsc::Receiver<T>);
 
 impl<T> Receiver<T> {
-    /// As tokio's.
+    /// Yields to the scheduler, then waits for a value.
     pub async fn recv(&mut self) -> Option<T> {
         turn();
         self.0.recv().await
     }
 
-    /// As tokio's.
+    /// Yields to the scheduler, then takes a value without waiting.
     ///
     /// # Errors
-    /// There is none now.
+    /// The channel is empty or closed.
     pub fn try_recv(&mut self) -> Result<T, mpsc::error::TryRecvError> {
         turn();
         self.0.try_recv()
     }
 }
+
+//~ most>capacity

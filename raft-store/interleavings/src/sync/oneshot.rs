@@ -1,4 +1,4 @@
-//! Channels of one value.
+//! Replaces `tokio::sync::oneshot`.
 
 use std::{
     pin::Pin,
@@ -9,34 +9,34 @@ use real_tokio::sync::oneshot;
 
 use crate::threads::turn;
 
-/// As tokio's.
+/// Creates a channel for a single value.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
     let (sender, receiver) = oneshot::channel();
     (Sender(sender), Receiver(receiver))
 }
 
-/// As tokio's.
+/// Wraps `tokio::sync::oneshot::Sender`.
 #[derive(Debug)]
 pub struct Sender<T>(oneshot::Sender<T>);
 
 impl<T> Sender<T> {
-    /// As tokio's.
+    /// Yields to the scheduler, then sends the value.
     ///
     /// # Errors
-    /// The receiver is gone.
+    /// The receiver was dropped.
     pub fn send(self, value: T) -> Result<(), T> {
         turn();
         self.0.send(value)
     }
 
-    /// As tokio's.
+    /// Yields to the scheduler, then checks whether the receiver was dropped.
     pub fn is_closed(&self) -> bool {
         turn();
         self.0.is_closed()
     }
 }
 
-/// As tokio's.
+/// Wraps `tokio::sync::oneshot::Receiver`.
 #[derive(Debug)]
 pub struct Receiver<T>(oneshot::Receiver<T>);
 

@@ -1,29 +1,29 @@
-//! Watch channels. Their value is behind a lock of which guards are handed out; so the scheduler has that lock, and fails
-//! where somebody who holds it wants it again: a writer may have come between the two.
+//! Replaces `tokio::sync::watch`. Callers can hold guards of the value's lock, so this uses shuttle's `RwLock`. That
+//! lock panics if a thread acquires it twice, which would deadlock if a writer arrived in between.
 
 use std::sync::Arc;
 
 use real_tokio::sync::watch;
 use shuttle::sync::{RwLock, RwLockReadGuard};
 
-const UNPOISONED: &str = "nothing panics while it holds the value";
+const UNPOISONED: &str = "the watch lock is not poisoned";
 
-/// Errors.
+/// Mirrors `tokio::sync::watch::error`.
 pub mod error {
     pub use real_tokio::sync::watch::error::RecvError;
 }
 
-/// A guard of the value's lock.
+/// A read guard for the channel's value.
 pub type Ref<'a, T> = RwLockReadGuard<'a, T>;
 
-/// As tokio's.
+/// Creates a channel with an initial value.
 pub fn channel<T>(first: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender::new(first);
     let receiver = sender.subscribe();
     (sender, receiver)
 }
 
-/// As tokio's.
+/// Mirrors `tokio::sync::watch::Sender`.
 #[derive(Debug)]
 pub struct Sender<T> {
     value: Arc<RwLock<T>>,
@@ -43,22 +43,22 @@ impl<T> Clone for Sender<T> {
 }
 
 impl<T> Sender<T> {
-    /// As tokio's.
+    /// Creates a sender that has no receivers yet.
     pub fn new(first: T) -> Self {
         Self { value: Arc::new(RwLock::new(first)), changes: watch::Sender::new(0) }
     }
 
-    /// As tokio's.
+    /// Creates a receiver that has already seen the current value.
     pub fn subscribe(&self) -> Receiver<T> {
         Receiver { value: self.value.clone(), changes: self.changes.subscribe() }
     }
 
-    /// As tokio's.
+    /// Locks the value for reading.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.value.read().expect(UNPOISONED)
     }
 
-    /// As tokio's.
+    /// Modifies the value, and notifies the receivers if `modify` returns true.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let modified = modify(&mut self.value.write().expect(UNPOISONED));
         if modified {
@@ -67,7 +67,7 @@ impl<T> Sender<T> {
         modified
     }
 
-    /// As tokio's.
+    /// Modifies the value and notifies the receivers.
     pub fn send_modify(&self, modify: impl FnOnce(&mut T)) {
         self.send_if_modified(|value| {
             modify(value);
@@ -81,7 +81,7 @@ fn found<'a, T>(value: &'a RwLock<T>, is_it: &mut impl FnMut(&T) -> bool) -> Opt
     is_it(&found).then_some(found)
 }
 
-/// As tokio's.
+/// Mirrors `tokio::sync::watch::Receiver`.
 #[derive(Clone, Debug)]
 pub struct Receiver<T> {
     value: Arc<RwLock<T>>,
@@ -89,26 +89,26 @@ pub struct Receiver<T> {
 }
 
 impl<T> Receiver<T> {
-    /// As tokio's.
+    /// Locks the value for reading.
     pub fn borrow(&self) -> Ref<'_, T> {
         self.value.read().expect(UNPOISONED)
     }
 
-    /// As tokio's.
+    /// Locks the value for reading and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
         self.changes.mark_unchanged();
         self.value.read().expect(UNPOISONED)
     }
 
-    /// As tokio's.
+    /// Waits until the value satisfies the predicate, and returns it locked for reading.
     ///
     /// # Errors
-    /// Every sender is gone.
+    /// All senders were dropped.
     pub async fn wait_for(&mut self, mut is_it: impl FnMut(&T) -> bool) -> Result<Ref<'_, T>, error::RecvError> {
         let Self { value, changes } = self;
         let (value, mut closed) = (&*value, None);
         loop {
-            // Before it is looked at: what comes after that is news.
+            // Mark the value as seen before checking it, so that no later change is missed.
             changes.mark_unchanged();
             if let Some(found) = found(value, &mut is_it) {
                 return Ok(found);
@@ -120,3 +120,5 @@ impl<T> Receiver<T> {
         }
     }
 }
+
+//~ is_it>predicate found#0>read_if
