@@ -1,5 +1,5 @@
-//! Who calls: what the connection and the request say of it. Shared by the services on the client port and on the admin
-//! socket.
+//! Extracts the caller's credentials from a request and its connection. The services on the client port and on the
+//! admin socket share this code.
 
 use autoradio_machine::{Caller, Credentials, LogIndex, Machine, MountName, Refusal, Right, Who};
 use autoradio_process::input;
@@ -11,20 +11,21 @@ use sha2::{Digest, Sha256};
 
 use crate::tls::{PeerAddress, PeerCommonName};
 
-/// etcd's clients send their token so; the JSON gateway takes `Authorization` (etcd's `rpctypes.TokenFieldName…`).
+/// The header in which etcd clients send their token (etcd's `rpctypes.TokenFieldName…`). The JSON gateway uses
+/// `Authorization`.
 const TOKEN: HeaderName = HeaderName::from_static("token");
-/// What the JSON gateway puts on what it passes on, as etcd's does: no certificate speaks for that.
+/// Marks requests forwarded by the JSON gateway, as in etcd. A client certificate does not authenticate such a request.
 const GATEWAY: HeaderName = HeaderName::from_static("grpcgateway-accept");
-/// The longest token that is looked at: ours are far shorter.
+/// Longer tokens are truncated. The tokens that nodes issue are far shorter.
 const TOKEN_BYTES_MAX: usize = 256;
 
-/// Who is at the admin socket, as an extension of its requests: the kernel says which user of the system it is, and who
-/// may open the socket administers the cluster.
+/// Request extension that names the system user connected to the admin socket, as reported by the kernel. Any user who
+/// can open the socket administers the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SocketUser(pub String);
 
 impl SocketUser {
-    /// By the user's number: its name, or the number where it has none.
+    /// Looks up the name for `uid`. Falls back to the number if the user has no name.
     #[must_use]
     pub fn of(uid: u32) -> Self {
         let list = input::read_file("/etc/passwd", input::SYSTEM_FILE_BYTES_MAX).unwrap_or_default();
@@ -33,7 +34,7 @@ impl SocketUser {
     }
 }
 
-/// A user's name by its number, in `passwd(5)`'s format.
+/// Finds the name for `uid` in a list in `passwd(5)` format.
 fn name_of(list: &str, uid: u32) -> Option<String> {
     let name = |line: &str| {
         let mut fields = line.split(':');
@@ -43,12 +44,12 @@ fn name_of(list: &str, uid: u32) -> Option<String> {
     list.lines().find_map(name)
 }
 
-/// Who calls, as far as can be said without asking the store.
+/// The credentials and address of a caller, before they are checked against the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Asker {
-    /// What the request shows for itself.
+    /// The credentials that the request presents.
     pub credentials: Credentials,
-    /// A token that is not known yet may be given out by a log entry that has not come here.
+    /// The log entry that issued the token. The token is unknown on this node until that entry is applied.
     pub(crate) token_index: LogIndex,
     pub(crate) from: String,
     /// For a caller who logged in with a mount's password: the mounts that they may use.
@@ -56,17 +57,17 @@ pub struct Asker {
 }
 
 impl Asker {
-    /// Of a gRPC call.
+    /// Extracts the credentials of a gRPC request.
     #[must_use]
     pub fn of<T>(request: &tonic::Request<T>) -> Self {
         Self::from_parts(request.extensions(), request.metadata().as_ref())
     }
 
-    /// Of an HTTP request.
+    /// Extracts the credentials of an HTTP request.
     #[must_use]
     pub fn from_parts(extensions: &Extensions, headers: &HeaderMap) -> Self {
         if let Some(SocketUser(user)) = extensions.get() {
-            // Whoever may open it may do everything, whatever else is said.
+            // A user who can open the admin socket has all rights, regardless of other credentials.
             return Self::trusted(user, "admin socket");
         }
         let from = extensions.get::<PeerAddress>().map(|address| address.0.to_string()).unwrap_or_default();
@@ -79,7 +80,7 @@ impl Asker {
         Self { credentials, from, ..Self::default() }
     }
 
-    /// Who has this token.
+    /// A caller who presents `token`.
     #[must_use]
     pub fn by_token(token: &str) -> Self {
         let (secret, index) = token.rsplit_once('.').unwrap_or((token, ""));
@@ -88,20 +89,20 @@ impl Asker {
         Self { credentials, token_index, ..Self::default() }
     }
 
-    /// A user whose password was found right, for this one request.
+    /// Authenticates this one request as a user whose password has been verified.
     #[must_use]
     pub fn as_user(self, name: &str) -> Self {
-        // A certificate's name is trusted as much.
+        // A verified password is trusted as much as a certificate's common name.
         Self { credentials: Credentials::CommonName(name.to_owned()), ..self }
     }
 
-    /// Somebody at this address who has shown nothing yet.
+    /// An anonymous caller at the address `from`.
     #[must_use]
     pub fn at(from: impl Into<String>) -> Self {
         Self { from: from.into(), ..Self::default() }
     }
 
-    /// The node, or somebody whom it vouches for, such as who holds a join token.
+    /// The node itself, or a caller that the node has authenticated, such as the holder of a join token.
     #[must_use]
     pub fn trusted(name: impl Into<String>, from: impl Into<String>) -> Self {
         Self { credentials: Credentials::Trusted(name.into()), from: from.into(), ..Self::default() }
@@ -127,7 +128,7 @@ impl Asker {
         }
     }
 
-    /// With who it was found to be, and the time now.
+    /// Combines the verified identity with the caller's address and the current time.
     pub(crate) fn caller(&self, who: Who) -> Caller {
         let now_ms = jiff::Timestamp::now().as_millisecond();
         Caller { who, from: self.from.clone(), at_ms: u64::try_from(now_ms).unwrap_or(0) }
@@ -137,7 +138,7 @@ impl Asker {
 fn token(headers: &HeaderMap) -> Option<&str> {
     let value = headers.get(TOKEN).or_else(|| headers.get(AUTHORIZATION))?.to_str().ok()?;
     let token = value.strip_prefix("Bearer ").unwrap_or(value);
-    // Basic is etcd's v2 API's, which looks at it itself.
+    // Basic authentication belongs to etcd's v2 API, which checks it separately.
     (!token.starts_with("Basic ")).then(|| token.get(..TOKEN_BYTES_MAX).unwrap_or(token))
 }
 
@@ -176,7 +177,8 @@ mod tests {
         assert_eq!(asker(&[(TOKEN, "abc.17")], &extensions).credentials, Credentials::Trusted("root".into()));
     }
 
-    /// CVE-2018-16886: the gateway's calls came with the server's certificate, whose common name was taken for a user's.
+    /// In etcd's CVE-2018-16886, gateway requests carried the server's certificate, and its common name was accepted as
+    /// a user name.
     #[test]
     fn cve_2018_16886_no_certificate_speaks_for_the_gateway() {
         let mut extensions = Extensions::new();
@@ -194,3 +196,5 @@ mod tests {
         assert!(SocketUser::of(u32::MAX - 1).0.starts_with("uid "));
     }
 }
+
+//~ Asker>Requester asker>requester tokens_come_before_certificates_and_the_admin_socket_before_both>admin_socket_overrides_token_and_token_overrides_certificate cve_2018_16886_no_certificate_speaks_for_the_gateway>cve_2018_16886_certificate_does_not_authenticate_gateway_requests users_are_named_as_the_system_has_them>user_names_come_from_passwd

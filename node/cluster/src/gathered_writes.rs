@@ -1,10 +1,12 @@
-//! Writes that belong together go out together.
+//! Coalesces the writes of an HTTP/2 connection into fewer system calls.
 //!
-//! A change that a thousand watches wait for, or a read that lets a hundred clients go on, wakes as many streams; the
-//! first of a connection that is ready wakes the connection, which would write its answer alone, and the next one's
-//! after it: a system call for each, here and in the client. So a connection that has something to write lets those that
-//! are ready have their turn first, and then writes what came together. One that is alone is not kept waiting: its turn
-//! comes again at once. And a call's head, its message and its end are one write, and not three.
+//! One event can wake many streams: a change that a thousand watches wait for, or a read that unblocks a hundred
+//! clients.
+//! The first ready stream wakes the connection, which would then write each response separately. That costs a system
+//! call per response, in both server and client.
+//! So a connection yields to the other ready tasks before it writes, and then writes all responses together.
+//! If no other task is ready, the connection resumes at once. The headers, message and trailers of an RPC also become
+//! one write instead of three.
 
 use std::{
     io::{self, IoSlice},
@@ -15,17 +17,18 @@ use std::{
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::Connected;
 
-/// A shorter write waits for what follows it, or for the flush: h2 writes the head of a large frame and then the frame.
+/// Shorter writes are buffered until the next write or flush, because h2 writes a large frame's header and payload
+/// separately.
 const SHORT_BYTES: usize = 2_048;
 
-/// A connection whose writes are gathered.
+/// A connection that coalesces its writes.
 ///
-/// It says of itself that it takes one piece at a time: h2 then puts all frames below a kilobyte into one piece, instead
-/// of those below 256 bytes.
+/// It reports no support for vectored writes. h2 then copies all frames under 1 KiB into one buffer, instead of only
+/// those under 256 bytes.
 pub struct Gathered<S> {
     stream: S,
     turn: Turn,
-    /// A short write that waits for what follows it.
+    /// Short writes that have not been passed to `stream` yet.
     held: Vec<u8>,
 }
 
@@ -33,14 +36,14 @@ pub struct Gathered<S> {
 enum Turn {
     /// Nothing is being written.
     Idle,
-    /// There is something to write, and others have their turn first.
+    /// A write is pending, and the task has yielded to the other ready tasks.
     Waits,
-    /// Its turn, until the connection looks for what it is to read again.
+    /// Writes go through until the connection next polls for a read.
     Writes,
 }
 
 impl<S> Gathered<S> {
-    /// Gathers the writes of a connection.
+    /// Wraps `stream`.
     #[must_use]
     pub fn new(stream: S) -> Self {
         Self { stream, turn: Turn::Idle, held: Vec::new() }
@@ -49,7 +52,7 @@ impl<S> Gathered<S> {
     fn is_turn(&mut self, cx: &Context<'_>) -> bool {
         if self.turn == Turn::Idle {
             self.turn = Turn::Waits;
-            // A task that wakes itself comes behind all that are ready.
+            // A task that wakes itself is scheduled after all tasks that are already ready.
             cx.waker().wake_by_ref();
             return false;
         }
@@ -66,7 +69,7 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Takes out of the held bytes what was written; the rest of it was of what followed.
+    /// Removes the written bytes from the buffer. Returns how many of them came from the data after the buffer.
     fn release(&mut self, written: usize) -> io::Result<usize> {
         if written == 0 {
             return Err(io::ErrorKind::WriteZero.into());
@@ -87,7 +90,7 @@ impl<S: Connected> Connected for Gathered<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for Gathered<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        // A connection reads before it writes: this is where its turn begins, and ends.
+        // h2 polls for a read before it writes, so a write phase begins and ends here.
         self.turn = if self.turn == Turn::Waits { Turn::Writes } else { Turn::Idle };
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
@@ -140,7 +143,7 @@ mod tests {
 
     use super::*;
 
-    /// Takes so many bytes at a time, and remembers each write.
+    /// A mock socket that accepts a limited number of bytes per write and records each write.
     struct Socket {
         most: usize,
         vectored: bool,
@@ -204,13 +207,12 @@ mod tests {
     }
 
     fn write(gathered: &mut Gathered<Socket>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<usize> {
-        Pin::new(gathered).poll_write(cx, buf).map(|written| written.expect("the socket takes it"))
+        Pin::new(gathered).poll_write(cx, buf).map(|written| written.expect("the mock socket never fails"))
     }
 
-    /// Writes all of it, as callers do.
     fn write_all(gathered: &mut Gathered<Socket>, cx: &mut Context<'_>, mut buf: &[u8]) {
         while !buf.is_empty() {
-            let Poll::Ready(written) = write(gathered, cx, buf) else { panic!("it is its turn") };
+            let Poll::Ready(written) = write(gathered, cx, buf) else { panic!("the write should not yield") };
             buf = &buf[written..];
         }
     }
@@ -223,7 +225,7 @@ mod tests {
         for burst in 1..=2 {
             read(&mut gathered, &mut cx);
             assert!(write(&mut gathered, &mut cx, b"first").is_pending());
-            assert_eq!(woken.0.load(Relaxed), burst, "it comes again by itself");
+            assert_eq!(woken.0.load(Relaxed), burst, "the task wakes itself");
             read(&mut gathered, &mut cx);
             write_all(&mut gathered, &mut cx, b"first, second");
             assert!(Pin::new(&mut gathered).poll_flush(&mut cx).is_ready());
@@ -249,10 +251,12 @@ mod tests {
             assert!(Pin::new(&mut gathered).poll_shutdown(&mut cx).is_ready());
             let written = gathered.stream.writes.concat();
             assert_eq!(written, [b"head".as_slice(), &large, b"another", b"tail"].concat());
-            assert!(gathered.stream.closed, "after what was held");
+            assert!(gathered.stream.closed, "shutdown follows the buffered data");
             if most == usize::MAX && vectored {
-                assert_eq!(gathered.stream.writes.len(), 2, "a frame with its head, and the rest");
+                assert_eq!(gathered.stream.writes.len(), 2, "one write for the large frame and its header, one for the rest");
             }
         }
     }
 }
+
+//~ Gathered>CoalescingStream Turn>WritePhase turn>phase Waits>Yielded Writes>Writing is_turn>may_write held>buffered poll_held>poll_write_buffered of_held>from_buffer of_these>from_input SHORT_BYTES>BUFFER_BYTES_MAX most>write_bytes_max Woken>WakeCounter piece>chunk others_have_their_turn_before_a_burst_and_not_within_it>yields_once_before_each_burst_of_writes every_byte_is_written_once_and_in_order_however_the_socket_takes_them>partial_writes_keep_every_byte_in_order

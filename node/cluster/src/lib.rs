@@ -1,7 +1,15 @@
-//! The cluster as a node sees it: who leads, what is agreed on, who is a member, and the connections between nodes.
+//! Connects a node to its cluster: consensus, membership, certificates and RPCs between nodes.
 //!
-//! From the bottom: `tls` and `trust` (certificates), `peer` (connections to other nodes), `raft` (the replicated state),
-//! `view` (one picture of it all), `membership` (who joins, stays and goes), `server` (what other nodes are answered).
+//! Read [`raft::RaftHandle`] first: it reads and changes the replicated state. [`peer::Peers`] holds the connections to
+//! the other nodes, and [`view::ViewHandle`] gives the current view of the cluster.
+//!
+//! The modules, lowest layer first:
+//! - `tls` and `trust`: certificates and keys.
+//! - `peer`: connections to other nodes.
+//! - `raft`: the replicated state.
+//! - `view`: members, loads and leadership in one snapshot.
+//! - `membership`: joining, load reports and removal.
+//! - `server`: the services that other nodes call.
 
 pub mod caller;
 pub mod gathered_writes;

@@ -1,4 +1,4 @@
-//! The cluster as this node sees it: one immutable picture, replaced whole.
+//! This node's view of the cluster: an immutable snapshot that is replaced as a whole.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,41 +22,41 @@ pub struct ViewHandle {
 }
 
 impl ViewHandle {
-    /// A handle, and the sender that feeds it (one task owns it).
+    /// Creates a handle, and the sender with which one task publishes views.
     #[must_use]
     pub fn channel(first: ClusterView) -> (watch::Sender<Arc<ClusterView>>, Self) {
         let (sender, receiver) = watch::channel(Arc::new(first));
         (sender, Self { receiver })
     }
 
-    /// The picture now.
+    /// The latest view.
     #[must_use]
     pub fn now(&self) -> Arc<ClusterView> {
         self.receiver.value()
     }
 
-    /// The newest picture, with Raft's current voters and leader. Pictures lag Raft by some milliseconds, and a member's removal
-    /// must not be judged by the membership before the last change.
+    /// The latest view, with Raft's current voters and leader. Views lag Raft by some milliseconds, and a member's
+    /// removal must be checked against the current membership.
     #[must_use]
     pub fn with_current_voters(&self, raft: &RaftHandle) -> ClusterView {
         let RaftStatus { leader, voters, voter_sets, .. } = raft.status();
         ClusterView { quorum: leader.is_some(), leader, voters, voter_sets, ..ClusterView::clone(&self.now()) }
     }
 
-    /// A receiver that sees every later picture (it may skip some, never the newest).
+    /// Subscribes to later views. A receiver may skip views, but always sees the newest.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<ClusterView>> {
         self.receiver.clone()
     }
 }
 
-/// A picture is made anew at least so often: loads age while nothing happens, and the counts in them are no news.
+/// The longest time between two views. Load reports age, and their counters change, without triggering a rebuild.
 const REFRESH: Duration = Duration::from_millis(500);
 
-/// And at most so often, however fast news come: a thousand mounts make a picture expensive.
+/// The shortest time between two views. With a thousand mounts, building a view is expensive.
 const SETTLE: Duration = Duration::from_millis(20);
 
-/// Writes into the log what befalls the cluster, until `stop`: each thing once.
+/// Logs each change in the cluster's state once, until `stop`.
 pub fn tell(
     view: ViewHandle,
     raft: RaftHandle,
@@ -79,12 +79,12 @@ pub fn tell(
     })
 }
 
-/// The picture of this moment.
+/// Builds a view from the current state.
 #[must_use]
 pub fn picture(raft: &RaftHandle, loads: &Loads) -> ClusterView {
     let (me, status) = (raft.node_id(), raft.status());
     let mut told = loads.told();
-    // What it knows itself is newer than what it reported.
+    // This node's own reachability data is newer than its last report.
     let unreached = Arc::new(raft.peers().doors().unreached());
     told.insert(me, Told { unreached, ..Told::default() });
     ClusterView {
@@ -100,12 +100,12 @@ pub fn picture(raft: &RaftHandle, loads: &Loads) -> ClusterView {
     }
 }
 
-/// Whether a picture shows the consensus as it is. Most of its status changes with each entry, and is in no picture.
+/// Whether `view` matches the Raft status. Most status fields change with every entry and are not part of a view.
 fn shows(view: &ClusterView, status: &RaftStatus) -> bool {
     view.leader == status.leader && view.voter_sets == status.voter_sets
 }
 
-/// Makes pictures whenever something in them changes that others act on, until `stop`.
+/// Publishes a new view after every significant change, until `stop`.
 pub fn keep_view(
     raft: RaftHandle,
     loads: Loads,
@@ -132,3 +132,5 @@ pub fn keep_view(
         }
     })
 }
+
+//~ REFRESH>REFRESH_INTERVAL_MAX SETTLE>REFRESH_INTERVAL_MIN tell>log_cluster_changes pictures>views picture>build_view shows>is_current shown>published keep_view>publish_views

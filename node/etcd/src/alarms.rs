@@ -1,4 +1,4 @@
-//! Alarms, as etcd's clients and its `/health` show them.
+//! Alarms in the formats of etcd's API and its `/health` endpoint.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{Alarm, AlarmKind, Command, Response as Answer};
@@ -22,7 +22,7 @@ pub fn name(kind: AlarmKind) -> &'static str {
     }
 }
 
-/// An alarm as etcd's `Status` tells it (Go's text form of the message, with its blank).
+/// Formats an alarm as etcd's `Status` does: Go's protobuf text format, including the trailing space.
 pub(super) fn text(alarm: &Alarm) -> String {
     format!("memberID:{} alarm:{} ", alarm.member, name(alarm.kind))
 }
@@ -35,7 +35,7 @@ fn to_wire(alarm: &Alarm) -> AlarmMember {
     AlarmMember { member_id: alarm.member, alarm: kind.into() }
 }
 
-/// Lists, raises or disarms.
+/// Lists, raises or disarms alarms.
 pub(super) async fn serve(raft: &RaftHandle, asker: &Asker, request: AlarmRequest) -> Result<AlarmResponse, Status> {
     let action = AlarmAction::try_from(request.action).map_err(|_| EtcdError::UnknownOption)?;
     let kind = match AlarmType::try_from(request.alarm).map_err(|_| EtcdError::UnknownOption)? {
@@ -49,7 +49,7 @@ pub(super) async fn serve(raft: &RaftHandle, asker: &Asker, request: AlarmReques
             let all = raft.read(autoradio_machine::Machine::alarms);
             all.into_iter().filter(|alarm| kind.is_none_or(|kind| alarm.kind == kind)).collect()
         }
-        // As etcd: what is not named is not changed.
+        // As in etcd, a request without an alarm type changes nothing.
         (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
         (_, Some(kind)) => {
             let alarm = Alarm { member: request.member_id, kind };
@@ -61,3 +61,5 @@ pub(super) async fn serve(raft: &RaftHandle, asker: &Asker, request: AlarmReques
     };
     Ok(AlarmResponse { header: Some(header_now(raft)), alarms: alarms.iter().map(to_wire).collect() })
 }
+
+//~ asker>requester

@@ -1,5 +1,5 @@
-//! The Auth service: etcd's users, roles and tokens. What it refuses is refused where commands are applied; passwords
-//! are hashed and checked here, and go no further.
+//! etcd's Auth service: users, roles and tokens. The state machine enforces the rules when it applies a command.
+//! Passwords are hashed and verified here, and never reach the log.
 
 use autoradio_cluster::{caller::Asker, password, raft::RaftHandle, tls::PeerAddress};
 use autoradio_machine::{
@@ -33,13 +33,13 @@ pub(super) struct AuthService {
 type Answer<T> = Result<Response<T>, Status>;
 
 impl AuthService {
-    /// Carries a change out, and gives the answer's header.
+    /// Proposes a change and returns the response header.
     async fn change(&self, asker: &Asker, command: AuthCommand) -> Result<Option<ResponseHeader>, Status> {
         let done = self.raft.propose_as(asker, Command::Auth(command)).await.map_err(|error| from_raft(&error))?;
         Ok(Some(header(&self.raft, done.revision)))
     }
 
-    /// Reads what is true now, if it may be read.
+    /// Performs a linearizable read if the caller has `access`.
     async fn read<R>(
         &self,
         asker: &Asker,
@@ -55,7 +55,7 @@ impl AuthService {
         Ok((found, Some(header(&self.raft, revision))))
     }
 
-    /// Refuses at once who may not manage users: hashing costs time.
+    /// Rejects callers who may not manage users, before any time is spent on hashing.
     async fn permit_root(&self, asker: &Asker) -> Result<(), Status> {
         let checked = self.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root));
         checked.await.map_err(|refusal| from_refusal(&refusal))
@@ -80,7 +80,7 @@ fn to_wire(permission: Permission) -> authpb::Permission {
     authpb::Permission { perm_type: kind.into(), key: permission.key, range_end: permission.range_end }
 }
 
-/// The hash that is to be kept. As in etcd, a change to no password leaves one that nothing matches.
+/// The hash to store for a password change. As in etcd, an empty password stores a hash that nothing matches.
 async fn changed_hash(password: &str, hash: &str) -> Result<String, Status> {
     match (password, hash) {
         ("", "") => Ok(String::new()),
@@ -115,7 +115,7 @@ impl Auth for AuthService {
         Ok(Response::new(AuthenticateResponse { header: Some(header(&self.raft, revision)), token }))
     }
 
-    /// As in etcd, a user without `no_password` has one, though it be empty.
+    /// As in etcd, a user created without `no_password` has a password, even if it is empty.
     async fn user_add(&self, request: Request<AuthUserAddRequest>) -> Answer<AuthUserAddResponse> {
         let asker = Asker::of(&request);
         let AuthUserAddRequest { name, password, options, .. } = request.into_inner();
@@ -224,3 +224,5 @@ impl Auth for AuthService {
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
     }
 }
+
+//~ asker>requester Answer>RpcResult

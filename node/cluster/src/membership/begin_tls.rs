@@ -1,4 +1,4 @@
-//! The beginning of a plain cluster's change to TLS. The rest goes by itself: see `certificate_renewal`.
+//! Starts the migration of a plaintext cluster to TLS. `certificate_renewal` performs the remaining steps.
 
 use autoradio_machine::{Command, TrustCommand};
 use futures_util::future::BoxFuture;
@@ -12,10 +12,11 @@ use crate::{
     trust::{Authority, CERTIFICATE_LIFE, Credentials, PeerName, TrustError, Wire},
 };
 
-/// Makes a CA, takes a certificate of it, and says so in the log; nothing where that was done before.
+/// Creates a CA, issues this node's certificate and records the start of the migration in the Raft log. Does nothing if
+/// the cluster uses TLS or is already migrating.
 ///
 /// # Errors
-/// The log's, or the disk's.
+/// Fails if the proposal is not committed or the keys cannot be written to disk.
 pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Result<(), Status>> {
     Box::pin(async move {
         let keyring = raft.peers().keyring();
@@ -23,7 +24,7 @@ pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Re
             return Ok(());
         }
         let failed = |error: TrustError| Status::internal(error.to_string());
-        // One that was made, and not told of for lack of a majority, serves again.
+        // Reuse the CA of an earlier attempt that failed to commit for lack of a majority.
         let ca = match keyring.authority() {
             Some(authority) => authority.certificate().clone(),
             None => {
@@ -44,7 +45,9 @@ pub fn begin_tls<'a>(raft: &'a RaftHandle, asker: &'a Asker) -> BoxFuture<'a, Re
         };
         let begin = TrustCommand::BeginTls { ca: ca.to_vec().into(), holder: raft.node_id() };
         raft.propose_as(asker, Command::Trust(begin)).await.map_err(|error| unavailable(&error))?;
-        tracing::info!("the cluster begins to change to TLS");
+        tracing::info!("started migrating the cluster to TLS");
         Ok(())
     })
 }
+
+//~ asker>requester

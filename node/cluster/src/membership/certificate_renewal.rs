@@ -1,4 +1,4 @@
-//! Keeps this node's certificate fresh, the CA's key on voters, and a plain cluster's change to TLS going.
+//! Renews this node's certificate, fetches the CA key on voters, and advances a plaintext cluster's migration to TLS.
 
 use std::{fmt, time::Duration};
 
@@ -18,37 +18,36 @@ use crate::{
     },
 };
 
-/// How often it is looked at what is to be done.
+/// How often the task checks whether a step is due.
 const TICK: Duration = Duration::from_secs(1);
 
-/// First and longest wait after something failed.
+/// Minimum and maximum backoff after a failed step.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
-/// What this node sees.
+/// The inputs from which [`next_step`] decides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Picture {
     wire: Wire,
-    /// Whether it has a certificate of the CA that it should be of.
+    /// Whether this node has a certificate from the expected CA.
     has_right_certificate: bool,
     is_due: bool,
     has_authority: bool,
     is_voter: bool,
     leads: bool,
     change: Option<TlsChange>,
-    /// Whether all members are reached by TLS.
+    /// Whether the peer URLs of all members use TLS.
     all_by_tls: bool,
 }
 
-/// What is to be done next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    /// Get a certificate, from this node first if it is not its own CA.
+    /// Obtain a certificate. A node without the CA key asks the given node first.
     Certificate(Option<NodeId>),
-    /// Get the CA's key.
+    /// Fetch the CA key.
     Authority,
-    /// Say in the log that all speak TLS.
+    /// Record in the Raft log that all members use TLS.
     EndChange(bytes::Bytes),
-    /// Refuse plain connections.
+    /// Reject plaintext connections.
     RefusePlain,
 }
 
@@ -76,11 +75,11 @@ fn next_step(now: &Picture) -> Option<Step> {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Certificate(None) => f.write_str("get a certificate"),
-            Self::Certificate(Some(node)) => write!(f, "get a certificate, from node {} first", hex_id(*node)),
-            Self::Authority => f.write_str("get the CA's key"),
-            Self::EndChange(_) => f.write_str("say that all speak TLS"),
-            Self::RefusePlain => f.write_str("refuse plain connections"),
+            Self::Certificate(None) => f.write_str("obtain a certificate"),
+            Self::Certificate(Some(node)) => write!(f, "obtain a certificate, trying node {} first", hex_id(*node)),
+            Self::Authority => f.write_str("fetch the CA key"),
+            Self::EndChange(_) => f.write_str("record that all members use TLS"),
+            Self::RefusePlain => f.write_str("reject plaintext connections"),
         }
     }
 }
@@ -96,16 +95,16 @@ enum StepError {
     Raft(#[from] RaftError),
     #[error(transparent)]
     NoTime(#[from] NoTime),
-    #[error("the certificate that came is of another CA than this cluster's")]
+    #[error("the received certificate was not issued by this cluster's CA")]
     OtherCa,
-    #[error("the certificate that came is not valid now; is the clock right of the node that gave it?")]
+    #[error("the received certificate is not valid now; check the clock of the node that issued it")]
     NotNow,
 }
 
-/// Keeps certificate, CA key and the change to TLS as they should be, until `stop`.
+/// Renews the certificate, fetches the CA key and advances the TLS migration as needed, until `stop`.
 pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        // Without randomness all renew at the same time, which does no harm.
+        // If the RNG fails, all nodes renew at the same time, which is harmless.
         let dice = random::<1>().map_or(128, |[dice]| dice);
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
@@ -116,11 +115,11 @@ pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stati
                     match done {
                         Ok(()) => {
                             backoff.reset();
-                            tracing::info!(%step, "trust between nodes: done");
+                            tracing::info!(%step, "peer TLS maintenance step completed");
                             Duration::ZERO
                         }
                         Err(error) => {
-                            tracing::warn!(%step, %error, "trust between nodes: not done yet; trying again");
+                            tracing::warn!(%step, %error, "peer TLS maintenance step failed; retrying");
                             backoff.step()
                         }
                     }
@@ -154,8 +153,8 @@ fn picture(raft: &RaftHandle, dice: u8) -> Picture {
     }
 }
 
-/// Whether a certificate is to be replaced by most voters' clocks. While these are not known nothing is: by a clock that is
-/// wrong for a moment, every certificate has ended.
+/// Whether the certificate is due for renewal by the cluster time. False while that time is unknown, because a briefly
+/// wrong local clock can make every certificate look expired.
 fn is_due(credentials: Option<&Credentials>, agreed_ms: Option<u64>, dice: u8) -> bool {
     let (Some(credentials), Some(now_ms)) = (credentials, agreed_ms) else { return false };
     credentials.validity().is_due(now_ms / 1_000, dice)
@@ -178,12 +177,12 @@ async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), StepError> {
     }
 }
 
-/// Gets a certificate for a new key, and takes both into use: new connections show it, those there are go on.
+/// Obtains and installs a certificate for a new key. New connections use it, and existing connections stay open.
 async fn renew(raft: &RaftHandle, first: Option<NodeId>) -> Result<(), StepError> {
     let keyring = raft.peers().keyring();
     let wanted = raft.read(|machine| machine.trust().change.clone()).map(|change| change.ca.to_vec());
     let wanted = wanted.map(CertificateDer::from).or_else(|| keyring.credentials().map(|now| now.ca().clone()));
-    let failed = |error: rcgen::Error| TrustError::Crypto { what: "making this node's key", reason: error.to_string() };
+    let failed = |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
     let key = KeyPair::generate().map_err(failed)?;
     let public_key = key.public_key_raw();
     let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
@@ -235,7 +234,7 @@ mod tests {
     fn a_settled_node_does_nothing_and_what_is_due_is_done() {
         assert_eq!(next_step(&settled()), None);
         let plain = Picture { wire: Wire::Plain, has_right_certificate: false, has_authority: false, ..settled() };
-        assert_eq!(next_step(&plain), None, "a plain cluster stays plain");
+        assert_eq!(next_step(&plain), None, "a plaintext cluster stays plaintext");
         assert_eq!(next_step(&Picture { is_due: true, ..settled() }), Some(Step::Certificate(None)));
         assert_eq!(next_step(&Picture { has_authority: false, ..settled() }), Some(Step::Authority));
         assert_eq!(next_step(&Picture { has_authority: false, is_voter: false, ..settled() }), None, "voters only");
@@ -255,7 +254,7 @@ mod tests {
         };
         assert_eq!(next_step(&begun), Some(Step::Certificate(Some(3))));
         let certified = Picture { wire: Wire::Both, has_right_certificate: true, has_authority: true, ..begun };
-        assert_eq!(next_step(&certified), None, "others are not reached by TLS yet");
+        assert_eq!(next_step(&certified), None, "other members do not use TLS yet");
         let all = Picture { all_by_tls: true, ..certified };
         assert_eq!(next_step(&all), Some(Step::EndChange(ca.clone())));
         assert_eq!(next_step(&Picture { leads: false, ..all.clone() }), None);
@@ -264,3 +263,5 @@ mod tests {
         assert_eq!(next_step(&Picture { wire: Wire::Tls, ..ended }), None);
     }
 }
+
+//~ Picture>TrustState picture>trust_state keep_trust>maintain_trust carry_out>apply_step dice>jitter Nobody>NoIssuer NotNow>NotValidNow OtherCa>WrongCa EndChange>FinishMigration TICK>POLL_INTERVAL leads>is_leader has_right_certificate>has_expected_certificate a_settled_node_does_nothing_and_what_is_due_is_done>step_is_chosen_only_when_due a_change_goes_from_certificates_by_all_members_to_the_end>tls_migration_steps_run_in_order

@@ -1,4 +1,4 @@
-//! Certificates for nodes, from whoever has the CA's key; and the key itself, from voter to voter.
+//! Both sides of the RPCs that issue node certificates and copy the CA key between voters.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,20 +22,21 @@ use crate::{
     },
 };
 
-/// How long one node is given to answer.
+/// Timeout for the request to each member.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn authority(raft: &RaftHandle) -> Result<Arc<Authority>, Status> {
     let authority = raft.peers().keyring().authority();
-    authority.ok_or_else(|| Status::unavailable("this node does not have the CA's key"))
+    authority.ok_or_else(|| Status::unavailable("this node does not have the CA key"))
 }
 
-/// The time by which certificates are given: a node whose clock is wrong gives none by that.
+/// The cluster time, used for issuing certificates so that a wrong local clock does not affect their validity.
 pub(crate) async fn time_s(raft: &RaftHandle) -> Result<u64, Status> {
     raft.peers().keyring().time().agreed_s().await.map_err(|error| Status::unavailable(error.to_string()))
 }
 
-/// Answers a request for a certificate. A node asks for itself, or for one that was added and has not started.
+/// Handles a certificate request. A node may request one for itself, or for a member that was added but has not
+/// started.
 pub(crate) async fn answer(raft: &RaftHandle, from: NodeId, request: &CertifyRequest) -> Result<CertifyReply, Status> {
     let authority = authority(raft)?;
     let members = raft.catalog().members;
@@ -46,7 +47,7 @@ pub(crate) async fn answer(raft: &RaftHandle, from: NodeId, request: &CertifyReq
         return Err(Status::permission_denied(format!("{from:x} is not a member")));
     }
     if from != request.node_id && member.started() {
-        let text = format!("{from:x} asks for a certificate of {:x}, which has started", request.node_id);
+        let text = format!("{from:x} may not request a certificate for {:x}, which has started", request.node_id);
         return Err(Status::permission_denied(text));
     }
     let node_id = if from == request.node_id { from } else { 0 };
@@ -57,7 +58,7 @@ pub(crate) async fn answer(raft: &RaftHandle, from: NodeId, request: &CertifyReq
     issue(&authority, raft, request.node_id, &request.public_key).await
 }
 
-/// Answers a member that asks for a certificate of its port for clients.
+/// Handles a member's request for a server certificate for its client port.
 pub(crate) async fn answer_server(
     raft: &RaftHandle,
     from: NodeId,
@@ -73,16 +74,16 @@ pub(crate) async fn answer_server(
     }
     let hosts: Vec<_> = request.hosts.iter().filter(|host| is_called(member, host)).cloned().collect();
     if hosts.is_empty() {
-        let text = format!("{from:x} is known by none of these: {}", request.hosts.join(", "));
+        let text = format!("{from:x} is known by none of these host names: {}", request.hosts.join(", "));
         return Err(Status::permission_denied(text));
     }
     let issued = authority.issue_server(&hosts, &request.public_key, time_s(raft).await?, CERTIFICATE_LIFE);
     let issued = issued.map_err(|error| Status::invalid_argument(error.to_string()))?;
-    tracing::info!(node = %format_args!("{from:x}"), ?hosts, "gave a certificate for clients");
+    tracing::info!(node = %format_args!("{from:x}"), ?hosts, "issued a certificate for the client port");
     Ok(reply(issued, authority.certificate()))
 }
 
-/// Gives a certificate; whether it may was checked.
+/// Issues a node certificate. The caller must have authorised the request.
 pub(crate) async fn issue(
     authority: &Authority,
     raft: &RaftHandle,
@@ -92,7 +93,7 @@ pub(crate) async fn issue(
     let name = PeerName { cluster_id: raft.cluster_id(), node_id };
     let issued = authority.issue(name, public_key, time_s(raft).await?, CERTIFICATE_LIFE);
     let issued = issued.map_err(|error| Status::internal(error.to_string()))?;
-    tracing::info!(node = %format_args!("{node_id:x}"), "gave a certificate");
+    tracing::info!(node = %format_args!("{node_id:x}"), "issued a node certificate");
     Ok(reply(issued, authority.certificate()))
 }
 
@@ -105,37 +106,37 @@ pub(crate) fn reply(issued: Issued, ca: &CertificateDer<'_>) -> CertifyReply {
     }
 }
 
-/// What a reply says.
+/// Returns the issued certificate and the CA certificate.
 pub(crate) fn read(reply: CertifyReply) -> (Issued, CertificateDer<'static>) {
     let CertifyReply { certificate, ca, not_before_s, not_after_s } = reply;
     let certificate = CertificateDer::from(certificate.to_vec());
     (Issued { certificate, validity: Validity { not_before_s, not_after_s } }, CertificateDer::from(ca.to_vec()))
 }
 
-/// Answers a voter that asks for the CA's key.
+/// Handles a voter's request for the CA key.
 pub(crate) fn answer_hand_over(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<HandOverReply, Status> {
     if !is_tls {
-        return Err(Status::permission_denied("the CA's key is handed over by TLS only"));
+        return Err(Status::permission_denied("the CA key is only sent over TLS"));
     }
     if !raft.status().voters.contains(&from) {
-        return Err(Status::permission_denied(format!("{from:x} is no voter; voters alone have the CA's key")));
+        return Err(Status::permission_denied(format!("{from:x} is not a voter; only voters may have the CA key")));
     }
     let authority = authority(raft)?;
-    tracing::info!(to = %format_args!("{from:x}"), "handed the CA's key over to a voter");
+    tracing::info!(to = %format_args!("{from:x}"), "sent the CA key to a voter");
     Ok(HandOverReply { ca_key: authority.key_pem().into_bytes().into() })
 }
 
-/// Why nobody gave what was asked for.
+/// No member fulfilled a request for a certificate or key. Holds the last error.
 #[derive(Debug, thiserror::Error)]
-#[error("no member could do it; the last said: {0}")]
+#[error("the request failed on every member tried; last error: {0}")]
 pub struct NobodyDid(String);
 
-/// Asks the members in turn, `first` of all.
+/// Tries the members in turn, starting with `first`, until one succeeds or denies permission.
 async fn ask_in_turn<T, F>(peers: &Peers, first: Option<NodeId>, ask: impl Fn(Client) -> F) -> Result<T, NobodyDid>
 where
     F: Future<Output = Result<T, Status>>,
 {
-    let mut last = "nothing: there is nobody to ask".to_owned();
+    let mut last = "there are no other members".to_owned();
     let all = peers.urls();
     let first = first.filter(|first| all.contains_key(first));
     for node in first.into_iter().chain(all.into_keys().filter(|node| Some(*node) != first)) {
@@ -154,16 +155,16 @@ where
                 return Err(NobodyDid(status.message().to_owned()));
             }
             Ok(Err(status)) => last = format!("{node:x}: {}", status.message()),
-            Err(_) => last = format!("{node:x}: no answer in {limit:.1?}"),
+            Err(_) => last = format!("{node:x}: no response within {limit:.1?}"),
         }
     }
     Err(NobodyDid(last))
 }
 
-/// Has a certificate made by one of the members, `first` of all: the certificate, and the CA's.
+/// Requests a node certificate from the members, starting with `first`. Returns it with the CA certificate.
 ///
 /// # Errors
-/// [`NobodyDid`].
+/// Fails if no member issues one.
 pub(crate) async fn certify(
     peers: &Peers,
     first: Option<NodeId>,
@@ -179,19 +180,19 @@ pub(crate) async fn certify(
     ask_in_turn(peers, first, ask).await.map(|reply| read(reply.into_inner()))
 }
 
-/// Why this node has no certificate for clients.
+/// Why this node could not obtain a certificate for its client port.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerCertificateError {
-    /// Nobody made one.
+    /// No member issued a certificate.
     #[error(transparent)]
     Nobody(#[from] NobodyDid),
-    /// No request could be made.
+    /// The request could not be signed.
     #[error(transparent)]
     Trust(#[from] TrustError),
 }
 
-/// Has a certificate for a server of clients made for a key of this node's by one of the members, the leader first of all:
-/// the certificate, and the CA's.
+/// Requests a client-port server certificate for `key` from the members, starting with the leader. Returns it with the
+/// CA certificate.
 ///
 /// # Errors
 /// [`ServerCertificateError`].
@@ -213,28 +214,28 @@ pub fn certify_server<'a>(
     })
 }
 
-/// Asks the members for the CA's key, as a voter (PEM).
+/// Fetches the CA key in PEM format from another member. This node must be a voter.
 ///
 /// # Errors
-/// [`NobodyDid`].
+/// Fails if no member sends the key.
 pub(crate) async fn hand_over(peers: &Peers, first: Option<NodeId>) -> Result<String, NobodyDid> {
     let ask = |mut client: Client| async move { client.hand_over(HandOverRequest {}).await };
     let reply = ask_in_turn(peers, first, ask).await?.into_inner();
-    String::from_utf8(reply.ca_key.to_vec()).map_err(|_| NobodyDid("a key that is no text".into()))
+    String::from_utf8(reply.ca_key.to_vec()).map_err(|_| NobodyDid("the received key is not valid UTF-8".into()))
 }
 
-/// Answers a member that asks for the key for secrets in the store.
+/// Handles a member's request for the key that encrypts secrets in the store.
 pub(crate) fn answer_sealing_key(raft: &RaftHandle, from: NodeId, is_tls: bool) -> Result<SealingKeyReply, Status> {
     if !is_tls || !raft.catalog().members.contains_key(&from) {
-        return Err(Status::permission_denied("the sealing key is for members, by TLS only"));
+        return Err(Status::permission_denied("the sealing key is only sent to members, over TLS"));
     }
     Ok(SealingKeyReply { key: authority(raft)?.sealing_key().0.to_vec().into() })
 }
 
-/// The key for secrets in the store; a node without the CA's key asks the others.
+/// The key that encrypts secrets in the store. A node without the CA key requests it from the other members.
 ///
 /// # Errors
-/// [`NobodyDid`].
+/// Fails if no member sends the key.
 pub fn sealing_key(raft: &RaftHandle) -> BoxFuture<'_, Result<SealingKey, NobodyDid>> {
     Box::pin(async move {
         if let Some(authority) = raft.peers().keyring().authority() {
@@ -242,6 +243,8 @@ pub fn sealing_key(raft: &RaftHandle) -> BoxFuture<'_, Result<SealingKey, Nobody
         }
         let ask = |mut client: Client| async move { client.sealing_key(SealingKeyRequest {}).await };
         let reply = ask_in_turn(raft.peers(), raft.status().leader, ask).await?.into_inner();
-        reply.key[..].try_into().map(SealingKey).map_err(|_| NobodyDid("a key of another length".into()))
+        reply.key[..].try_into().map(SealingKey).map_err(|_| NobodyDid("the received key has the wrong length".into()))
     })
 }
+
+//~ NobodyDid>MemberRequestError Nobody>NoIssuer ANSWER_TIMEOUT>RESPONSE_TIMEOUT answer>handle_certify answer_server>handle_certify_server answer_hand_over>handle_hand_over answer_sealing_key>handle_sealing_key ask_in_turn>try_members ask>send read>parse_reply hand_over#0>fetch_ca_key

@@ -14,8 +14,8 @@ use crate::{
     trust::{Keyring, PeerName},
 };
 
-/// A peer that is down delays the start by the timeout of the connection. One that accepts it gets the time for TCP, TLS
-/// and the request at the longest round trip, because nothing is measured yet.
+/// An unreachable peer delays startup only by the connect timeout. For a reachable peer, this covers TCP, TLS and the
+/// request at the longest supported round trip, because none has been measured yet.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How to upgrade a cluster of the first release.

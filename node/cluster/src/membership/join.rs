@@ -1,4 +1,4 @@
-//! A node that is not a member yet asks to become one.
+//! Client and server of the `Join` service, through which a new node becomes a member.
 
 use std::time::Duration;
 
@@ -24,105 +24,105 @@ use crate::{
     trust::now_ms,
 };
 
-/// How long the answer to one request may take: a proposal's time and a connection's, at the longest round trip.
+/// Timeout for a join request. It covers connecting and one proposal at the longest supported round trip.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// How long a listed peer is given to say that it lives: a connection and a request at the longest round trip.
+/// Timeout for probing a listed peer. It covers connecting and one request at the longest supported round trip.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why a node was not let in.
+/// Why a node could not join a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// The address.
+    /// The URL is invalid, or unsuitable for this way of joining.
     #[error("{url}: {reason}")]
     Url {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
-        /// Why.
+        /// What is wrong with the URL.
         reason: String,
     },
-    /// Nobody there, or not now: worth another try.
-    #[error("{url} could not be asked ({reason}); is autoradio-node running there, and is the port open?")]
+    /// The member did not respond. A retry may succeed.
+    #[error("cannot reach {url} ({reason}); is autoradio-node running there, and is the port open?")]
     Unreachable {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
-        /// Why.
+        /// The connection error.
         reason: String,
     },
-    /// It answered, and cannot let anybody in now: worth another try.
-    #[error("{url} cannot let this node in now: {reason}")]
+    /// The member responded but cannot admit nodes at the moment. A retry may succeed.
+    #[error("{url} cannot admit this node yet: {reason}")]
     NotNow {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
-        /// Why, and who is waited for.
+        /// The member's explanation, which names any unreachable voters.
         reason: String,
     },
-    /// Its name or its address is a member's. Worth another try only where that cluster may be about to end.
+    /// A member already has this node's name or peer URL. A retry only helps if that cluster is about to shut down.
     #[error("{url} refused: {reason}")]
     Taken {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
-        /// Why.
+        /// The member's explanation.
         reason: String,
     },
-    /// Not who it should be.
-    #[error("{url}: {reason}; nothing was said to it")]
+    /// The server's certificate failed verification.
+    #[error("{url}: {reason}; the join request was not sent")]
     Distrusted {
-        /// The URL.
+        /// The server's URL.
         url: String,
-        /// Why.
+        /// Why verification failed.
         reason: String,
     },
-    /// A cluster without TLS.
+    /// The cluster does not use TLS, but this node tried to join over TLS.
     #[error(
-        "{url} speaks plain HTTP: its cluster was founded without TLS. On a member run: radioctl cluster secure; or join \
-         it as it is, unencrypted, by naming http:// before the host"
+        "{url} uses plain HTTP: its cluster was created without TLS. Run radioctl cluster secure on a member, or put \
+        http:// before the host to join unencrypted"
     )]
     Plain {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
     },
-    /// A cluster with TLS.
+    /// The cluster uses TLS, but this node tried to join without it.
     #[error(
-        "{url} speaks TLS: on a member run radioctl token create, and join by the token, with the host alone: \
-         autoradio-node join HOST"
+        "{url} requires TLS: run radioctl token create on a member, then join with the token and the bare host name: \
+        autoradio-node join HOST"
     )]
     Tls {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
     },
-    /// A cluster that this version cannot be a member of.
+    /// The cluster runs the first release, which this version cannot join.
     #[error("cannot join {url}: {FIRST_RELEASE_UPGRADE}")]
     FirstRelease {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
     },
-    /// The cluster said no.
+    /// The cluster rejected the request.
     #[error("{url} refused: {reason}")]
     Refused {
-        /// The URL.
+        /// The member's peer URL.
         url: String,
-        /// Why.
+        /// The member's explanation.
         reason: String,
     },
 }
 
 impl JoinError {
-    /// Whether the same question may be answered otherwise in a moment.
+    /// Whether a retry may succeed.
     #[must_use]
     pub fn is_for_now(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::NotNow { .. })
     }
 }
 
-/// What a node that wants to become a member says of itself. What it shows to be let in belongs here.
+/// The details with which a node applies for membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applicant {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Where its peers reach it.
+    /// The URLs at which other nodes reach this node.
     pub peer_urls: Vec<String>,
-    /// Whether it wants to be let in only if it was added before by its peer URL, as etcd has it.
+    /// Join only if the node's peer URL was added to the cluster beforehand, as etcd requires.
     pub must_be_added: bool,
 }
 
@@ -136,7 +136,7 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
         let Applicant { name, peer_urls, must_be_added } = applicant.clone();
         let at: PeerUrl = url.parse().map_err(|reason| JoinError::Url { url: url.clone(), reason })?;
         if at.tls() {
-            let reason = "it is reached by TLS, which needs a join token: run autoradio-node join".into();
+            let reason = "joining over TLS needs a join token: run autoradio-node join".into();
             return Err(JoinError::Url { url, reason });
         }
         let version = env!("CARGO_PKG_VERSION").into();
@@ -152,14 +152,14 @@ pub fn ask_to_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, 
     })
 }
 
-/// Asks, and tells refusals from what is worth another try.
+/// Sends the join request and classifies a failure as permanent or retryable.
 pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> Result<JoinReply, JoinError> {
     if runs_first_release(channel.clone()).await {
         return Err(JoinError::FirstRelease { url });
     }
     match tokio::time::timeout(ANSWER_TIMEOUT, JoinClient::new(channel).join(request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
-        // What has a source was not said by the other side: the connection broke.
+        // A status with a source is a local transport error, not a response from the member.
         Ok(Err(status)) if status.code() == Code::Unimplemented || std::error::Error::source(&status).is_some() => {
             Err(JoinError::Unreachable { url, reason: status.message().into() })
         }
@@ -171,7 +171,7 @@ pub(crate) async fn ask(url: String, channel: Channel, request: JoinRequest) -> 
                 _ => JoinError::Refused { url, reason },
             })
         }
-        Err(_) => Err(JoinError::Unreachable { url, reason: format!("no answer in {ANSWER_TIMEOUT:?}") }),
+        Err(_) => Err(JoinError::Unreachable { url, reason: format!("no response within {ANSWER_TIMEOUT:?}") }),
     }
 }
 
@@ -181,12 +181,12 @@ fn is_connect_timeout(status: &Status) -> bool {
         .any(|error| error.downcast_ref::<std::io::Error>().is_some_and(|io| io.kind() == std::io::ErrorKind::TimedOut))
 }
 
-/// Whether a cluster that lives answers at `url`; `None` where nothing is said in time.
+/// Whether `url` belongs to a member of a running cluster. `None` on timeout.
 pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
     Box::pin(async move {
         let Ok(at) = url.parse::<PeerUrl>() else { return Some(false) };
         let mut client = JoinClient::new(at.plain());
-        // A request without a name is refused by a member of a cluster that lives, and changes nothing.
+        // A member of a running cluster rejects a request without a name, and nothing changes.
         let answer = tokio::time::timeout(PROBE_TIMEOUT, client.join(JoinRequest::default())).await.ok()?;
         if answer.as_ref().is_err_and(is_connect_timeout) {
             return None;
@@ -195,7 +195,7 @@ pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
     })
 }
 
-/// Lets nodes in. Any member does: the proposal finds the leader.
+/// Admits new nodes. It runs on every member, because proposals are forwarded to the leader.
 #[derive(Clone)]
 pub(crate) struct JoinService {
     pub(crate) raft: RaftHandle,
@@ -206,15 +206,15 @@ pub(crate) struct JoinService {
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
         let met = Met::of(request.extensions()).cloned();
-        let Met { caller, guest, .. } = met.ok_or_else(|| Status::internal("the connection was not looked at"))?;
-        let _work = guest.work().ok_or_else(|| Status::unavailable("too many connect to this node; try again"))?;
+        let Met { caller, guest, .. } = met.ok_or_else(|| Status::internal("the request has no connection information"))?;
+        let _work = guest.work().ok_or_else(|| Status::unavailable("too many connections to this node; try again"))?;
         let request = request.into_inner();
         self.check_level(&request)?;
         if let Some(tls) = caller.tls {
             return self.by_token(request, caller.addr.ip(), &tls.exporter).await.map(Response::new);
         }
         let begun = || self.raft.read(|machine| machine.cluster_id()).is_some();
-        // Before the barrier: a cluster that is choosing a leader lives, and a probe must hear so at once.
+        // Validate before the barrier, so that a probe detects a running cluster at once, even during an election.
         let peer_urls = match check(&request) {
             Err(reason) if begun() => return Err(Status::invalid_argument(reason)),
             checked => checked,
@@ -222,7 +222,7 @@ impl Join for JoinService {
         self.barrier().await?;
         if !begun() {
             let waits = silent_voters(&self.raft).map_or_else(String::new, |silent| format!(": {silent}"));
-            return Err(Status::unavailable(format!("its cluster has not begun yet{waits}")));
+            return Err(Status::unavailable(format!("its cluster has not started yet{waits}")));
         }
         let peer_urls = peer_urls.map_err(Status::invalid_argument)?;
         let member = match find(&self.raft.catalog(), &request.name, &peer_urls).map_err(Status::already_exists)? {
@@ -239,7 +239,7 @@ impl Join for JoinService {
 }
 
 impl JoinService {
-    /// Tells a node so whose version does not know what the members do.
+    /// Rejects a node whose version does not support the cluster's feature level.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
         let (level, knows) = (self.raft.read(Machine::level), Level::of(request.level));
         // The new node would not know that it must keep a member of the first release out.
@@ -249,19 +249,20 @@ impl JoinService {
                  that are gone (radioctl node remove)",
             ));
         }
-        // Without a name it is a probe, which must be refused for that: else who asks takes this for no cluster, and founds one.
+        // A request without a name is a probe and must fail with `InvalidArgument`. Otherwise the prober concludes that
+        // there is no cluster and creates one.
         if knows >= level || request.name.is_empty() {
             return Ok(());
         }
-        let theirs = if request.version.is_empty() { "that asks" } else { &request.version };
+        let theirs = if request.version.is_empty() { "(unknown version)" } else { &request.version };
         Err(Status::failed_precondition(format!(
-            "autoradio {theirs} is too old for this cluster: it knows feature level {knows}, and the members are at {level}. \
-             Install the version that they run ({}), and join again",
+            "autoradio {theirs} is too old for this cluster: it supports feature level {knows}, and the members are at {level}. \
+            Install the version that they run ({}), and join again",
             env!("CARGO_PKG_VERSION")
         )))
     }
 
-    /// Waits until this node knows who is a member; where it cannot, for want of a majority, it says who is missing.
+    /// Waits until this node's member list is current. Without a majority, the error names the unreachable voters.
     pub(crate) async fn barrier(&self) -> Result<(), Status> {
         self.raft.barrier().await.map_err(|error| {
             let status = unavailable(&error);
@@ -284,7 +285,7 @@ impl JoinService {
         match self.raft.propose_as(&asker, Command::MemberAdd(add)).await {
             Ok(proposed) => match proposed.response {
                 Answer::Member(Member { id, .. }) => Ok(id),
-                other => Err(Status::internal(format!("adding the member was answered with {other:?}"))),
+                other => Err(Status::internal(format!("unexpected response to adding a member: {other:?}"))),
             },
             Err(error) => match error.refusal() {
                 Some(refusal) => Err(Status::already_exists(refusal.to_string())),
@@ -299,7 +300,7 @@ fn to_wire(member: &Member) -> Option<JoinMember> {
     Some(JoinMember { node_id: member.id, name: member.name.clone(), peer_url })
 }
 
-/// etcd's refusal (`ValidateClusterAndAssignIDs`), and the way out.
+/// etcd's error from `ValidateClusterAndAssignIDs`, followed by the command that fixes it.
 fn not_added(request: &JoinRequest, cluster_id: ClusterId) -> Status {
     let (name, urls) = (&request.name, request.peer_urls.join(","));
     Status::failed_precondition(format!(
@@ -319,22 +320,24 @@ pub(crate) fn unavailable(error: &RaftError) -> Status {
     }
 }
 
-/// The peer URLs of a request that is fit.
+/// Validates a request and returns its peer URLs.
 pub(crate) fn check(request: &JoinRequest) -> Result<Vec<String>, String> {
     if request.name.is_empty() {
-        return Err("a node that joins must have a name; give it one by --name".into());
+        return Err("a joining node needs a name; set one with --name".into());
     }
     if request.peer_urls.is_empty() {
-        return Err("a node that joins must say where its peers reach it; see --initial-advertise-peer-urls".into());
+        return Err("a joining node needs a peer URL; set one with --initial-advertise-peer-urls".into());
     }
     for url in &request.peer_urls {
-        url.parse::<PeerUrl>().map_err(|reason| format!("{url:?} is no peer URL: {reason}"))?;
+        url.parse::<PeerUrl>().map_err(|reason| format!("invalid peer URL {url:?}: {reason}"))?;
     }
     Ok(request.peer_urls.clone())
 }
 
-/// The id that a node has already, because the answer to its first request was lost, or because it was announced by
-/// its peer URL. One that has started once is never let in again under the same id: what it acknowledged is gone.
+/// Finds the id that a joining node already has, because its peer URL was added beforehand or the response to its first
+/// request was lost.
+/// A node that has started before may not rejoin under the same id, because it has lost the entries that it
+/// acknowledged.
 pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Result<Option<NodeId>, String> {
     let same_urls = |member: &&std::sync::Arc<Member>| peer_urls.iter().any(|url| member.peer_urls.contains(url));
     let by_url = catalog.members.values().find(same_urls);
@@ -342,8 +345,8 @@ pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Resul
     match (by_url, by_name) {
         (None, None) => Ok(None),
         (Some(member), _) if !member.client_urls.is_empty() => Err(format!(
-            "member {} has already been bootstrapped: {} at {} has run; if its data is lost, remove it from the cluster \
-             and join anew",
+            "member {} has already been bootstrapped: {} at {} has run before; if its data is lost, remove it from the cluster \
+            and join again",
             hex_id(member.id),
             member.name,
             member.peer_urls.join(", ")
@@ -384,7 +387,7 @@ mod tests {
     fn a_request_repeated_before_the_first_start_gets_the_same_id() {
         assert_eq!(ask("host4", "host4"), Ok(None));
         assert_eq!(ask("host2", "host2"), Ok(Some(2)));
-        assert_eq!(ask("host3", "host3"), Ok(Some(3)), "announced by its URL only");
+        assert_eq!(ask("host3", "host3"), Ok(Some(3)), "added by its URL only");
     }
 
     #[test]
@@ -408,3 +411,5 @@ mod tests {
         assert!(check(&JoinRequest { name: "a".into(), ..JoinRequest::default() }).is_err());
     }
 }
+
+//~ ANSWER_TIMEOUT>RESPONSE_TIMEOUT NotNow>Unavailable Taken>Conflict Distrusted>Untrusted is_for_now>is_retryable ask_to_join>request_join ask#1>send_join ask#2>find_id gate>limits knows>supported_level begun>has_started silent>missing asker>requester names_and_urls_in_use_are_refused_with_a_way_out>duplicate_name_or_url_is_rejected_with_a_fix a_request_must_be_whole>request_needs_name_and_valid_peer_url

@@ -1,4 +1,4 @@
-//! Bounds on who asks to join: it costs the cluster signatures and entries, and anybody may try.
+//! Rate limits for join requests. Anyone can send one, and each costs signature checks and log entries.
 
 use std::{
     collections::BTreeMap,
@@ -11,19 +11,19 @@ use autoradio_process::connection_limits::Block;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-/// Joins that are under way at a time; each is an entry in the log.
+/// Maximum number of concurrent joins. Each one appends a log entry.
 const UNDER_WAY_MAX: usize = 4;
 
-/// Failures of one address, or of one household's with IPv6, that are borne with before it has to wait.
+/// Failed attempts allowed per IPv4 address or IPv6 /64 before further attempts are rejected.
 const FAILURES_MAX: u32 = 5;
 
-/// After so long an address' failures are forgotten.
+/// How long the failures of an address are counted.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
-/// Addresses that are remembered; beyond, the one that failed first is forgotten.
+/// Maximum number of tracked addresses. The one with the oldest failure is evicted first.
 const ADDRESSES_MAX: usize = 1_024;
 
-/// Who asks, and how often in vain. Cheap to clone, all clones are one.
+/// Counts joins in flight, and failed attempts per address. Clones share the counts.
 #[derive(Clone, Debug)]
 pub(crate) struct JoinLimits {
     under_way: Arc<Semaphore>,
@@ -37,10 +37,10 @@ impl Default for JoinLimits {
 }
 
 impl JoinLimits {
-    /// Lets a request in.
+    /// Admits a request unless a limit is reached. The request is in flight until the permit is dropped.
     pub(crate) fn enter(&self, from: IpAddr, now: Instant) -> Result<OwnedSemaphorePermit, Status> {
         let failed = {
-            let failures = self.failures.lock().expect("nothing panics while it holds it");
+            let failures = self.failures.lock().expect("the lock is not poisoned");
             failures
                 .get(&Block::home(from))
                 .filter(|(since, _)| now - *since < FORGET_AFTER)
@@ -54,9 +54,9 @@ impl JoinLimits {
         self.under_way.clone().try_acquire_owned().map_err(|_| busy())
     }
 
-    /// Counts a request that was refused for its token.
+    /// Records a request that was rejected because of its token.
     pub(crate) fn failed(&self, from: IpAddr, now: Instant) {
-        let mut failures = self.failures.lock().expect("nothing panics while it holds it");
+        let mut failures = self.failures.lock().expect("the lock is not poisoned");
         failures.retain(|_, (since, _)| now - *since < FORGET_AFTER);
         if failures.len() >= ADDRESSES_MAX
             && let Some(first) = failures.iter().min_by_key(|(_, (since, _))| *since).map(|(addr, _)| *addr)
@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(gate.enter(addr(1), now).unwrap_err().code(), tonic::Code::ResourceExhausted);
         assert!(gate.enter(addr(2), now).is_ok());
         assert!(gate.enter(addr(1), now + FORGET_AFTER).is_ok());
-        // Who has an IPv6 address has 2^64 of them.
+        // An IPv6 client controls a whole /64.
         let six = |text: &str| text.parse::<IpAddr>().unwrap();
         (0..FAILURES_MAX).for_each(|_| gate.failed(six("2001:db8::1"), now));
         assert!(gate.enter(six("2001:db8::2"), now).is_err());
@@ -99,3 +99,5 @@ mod tests {
         assert!(gate.enter(addr, now).is_ok());
     }
 }
+
+//~ UNDER_WAY_MAX>IN_FLIGHT_MAX under_way>in_flight FORGET_AFTER>FAILURE_WINDOW failed#2>record_failure enter>acquire gate>limits who_fails_too_often_waits_and_others_do_not>repeated_failures_block_only_that_address only_a_few_join_at_a_time>concurrent_joins_are_limited

@@ -1,11 +1,11 @@
-//! Who is waited for where a majority is missing.
+//! Names the unreachable voters, for messages about a missing majority.
 
 use autoradio_machine::{Catalog, NodeId, hex_id};
 use autoradio_policy::label::compare_names;
 
 use crate::raft::RaftHandle;
 
-/// The voters that this node does not reach, and what to do, as a part of a sentence; `None` where it reaches all.
+/// A clause that names the voters this node cannot reach and suggests a fix. `None` if all voters are reachable.
 #[must_use]
 pub fn silent_voters(raft: &RaftHandle) -> Option<String> {
     let unreached = raft.peers().doors().unreached();
@@ -19,13 +19,13 @@ fn sentence(catalog: &Catalog, silent: &[NodeId]) -> Option<String> {
     let (verb, there) = if names.len() == 1 { ("does", "there") } else { ("do", "on them") };
     (!names.is_empty()).then(|| {
         format!(
-            "{} {verb} not answer: start autoradio-node {there}, or mend the network between the nodes (port 2380)",
+            "{} {verb} not answer: start autoradio-node {there}, or fix the network between the nodes (port 2380)",
             names.join(" and ")
         )
     })
 }
 
-/// A member's name, or what is known of one that was added and has never started.
+/// A member's name. Falls back to the peer URL or id for a member that was added but has never started.
 #[must_use]
 pub fn label(catalog: &Catalog, id: NodeId) -> String {
     let member = catalog.members.get(&id);
@@ -61,3 +61,5 @@ mod tests {
         assert_eq!(label(&catalog, 10), "a");
     }
 }
+
+//~ silent_voters>describe_unreachable_voters silent>unreachable_voters who_is_waited_for_is_named>unreachable_voters_are_named

@@ -1,4 +1,4 @@
-//! Who is a member, what each needs to be one, and what members tell each other of themselves.
+//! Cluster membership: joining and leaving, the certificates of members, and the load reports that they exchange.
 
 mod begin_tls;
 mod certificate_renewal;

@@ -1,5 +1,5 @@
-//! What a node says of itself in the store: name, URLs, public face. It says so when it starts, and when another has
-//! changed it.
+//! Publishes this node's name, URLs and public addresses in the member list, at startup and whenever the stored entry
+//! differs.
 
 use std::time::Duration;
 
@@ -15,23 +15,23 @@ use crate::{
     trust::Wire,
 };
 
-/// How long it may take until what the leader has taken is applied here.
+/// How long to wait for an update that the leader has accepted to be applied on this node.
 const APPLIED_LIMIT: Duration = Duration::from_secs(1);
 
-/// What a node says of itself.
+/// The values that a node publishes about itself in the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Where its peers reach it.
+    /// The URLs at which other nodes reach this node.
     pub peer_urls: Vec<String>,
-    /// Where etcd's clients do.
+    /// The URLs at which etcd clients reach this node.
     pub client_urls: Vec<String>,
-    /// Where listeners do, and how many it takes.
+    /// The addresses for listeners, and the node's capacity.
     pub public: PublicFace,
 }
 
-/// Keeps this node's entry in the member list as it says, until `stop`.
+/// Keeps this node's entry in the member list equal to `own`, until `stop`.
 pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut catalog = raft.watch_catalog();
@@ -63,13 +63,14 @@ pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> Bo
             match done {
                 Ok(()) => {
                     backoff.reset();
-                    // By hearsay it may not have come here yet; what does not come is said again.
+                    // An update proposed through another member may not be applied here yet. If it never arrives, the
+                    // loop proposes it again.
                     let _applied = stop
                         .run_until_cancelled(timeout(raft.peers().consensus_timeout(APPLIED_LIMIT), catalog.changed()))
                         .await;
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "this node's entry in the member list could not be brought up to date yet");
+                    tracing::warn!(%error, "cannot update this node's entry in the member list; retrying");
                     if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
                         return;
                     }
@@ -82,8 +83,8 @@ pub fn publish_self(raft: RaftHandle, own: Entry, stop: CancellationToken) -> Bo
 async fn publish(raft: &RaftHandle, command: Command, elsewhere: bool) -> Result<(), RaftError> {
     let is_readdressed = matches!(&command, Command::MemberUpdate(update) if update.peer_urls.is_some());
     if is_readdressed && elsewhere {
-        // The leader calls it where it was. Before it misses one, and stands for election: its higher term would cost the
-        // others their leader.
+        // The leader still sends heartbeats to the old address. Publish the new one before this node times out and
+        // starts an election, because its higher term would depose the leader.
         match raft.propose_by_hearsay(&command).await {
             Err(RaftError::NoLeader) => {}
             done => return done,
@@ -96,14 +97,14 @@ async fn publish(raft: &RaftHandle, command: Command, elsewhere: bool) -> Result
     }
 }
 
-/// Whether URLs name other places, and not only another scheme.
+/// Whether the URLs differ in more than their scheme.
 fn is_elsewhere(known: &[String], now: &[String]) -> bool {
     let place = |url: &String| url.split_once("://").map_or_else(|| url.clone(), |(_, rest)| rest.to_owned());
     !known.iter().map(place).eq(now.iter().map(place))
 }
 
-/// Where this node is reached. Whether by TLS is not the configuration's matter: that is a word at the cluster's
-/// founding, and may be left in a file when the cluster has changed to TLS.
+/// This node's peer URLs, with the scheme that the cluster uses now. The configured scheme only matters when the
+/// cluster is created, and may be out of date after a migration to TLS.
 fn peer_urls(own: &Entry, wire: Wire) -> Vec<String> {
     let scheme = if wire == Wire::Plain { "http" } else { "https" };
     let with =
@@ -111,8 +112,8 @@ fn peer_urls(own: &Entry, wire: Wire) -> Vec<String> {
     own.peer_urls.iter().map(with).collect()
 }
 
-/// What a node that ran before is told otherwise now, of what listeners depend on: options that were typed once, for `init`, are not
-/// there when it is started again.
+/// A warning if options that affect listeners differ from the last run. Options that were only given on the command
+/// line of `init` are lost at the next start.
 fn other_options(member: &Member, now: &PublicFace) -> Option<String> {
     let before = &member.public;
     let ips = |face: &PublicFace| face.ips.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
@@ -127,17 +128,17 @@ fn other_options(member: &Member, now: &PublicFace) -> Option<String> {
     let lasting = differing().map(|(name, before, _)| format!("AUTORADIO_{}={before}", variable(name)));
     (!member.client_urls.is_empty() && !all.is_empty()).then(|| {
         format!(
-            "when this node ran last, it had {}. Options that are to last belong into /etc/default/autoradio: {}",
+            "options changed since the last run, which had {}. To keep the previous values, add to /etc/default/autoradio: {}",
             all.join("; "),
             lasting.collect::<Vec<_>>().join(" ")
         )
     })
 }
 
-/// What has to change so that `member` says what the node does.
+/// The update that makes `member` match this node's configuration, if one is needed.
 fn difference(member: &Member, own: &Entry, peer_urls: &[String]) -> Option<MemberUpdate> {
     let mut public = own.public.clone();
-    // One that finds no address at all was started before its network was: it has those that it had.
+    // A node that finds no address started before its network was up, so it keeps its previous addresses.
     if public.ips.is_empty() {
         public.ips.clone_from(&member.public.ips);
     }
@@ -152,8 +153,8 @@ fn difference(member: &Member, own: &Entry, peer_urls: &[String]) -> Option<Memb
     (update != MemberUpdate { id: member.id, ..MemberUpdate::default() }).then_some(update)
 }
 
-/// Whether this node is reached elsewhere now. One that finds itself with the loopback address only, since it was started
-/// before its network was, has not moved.
+/// Whether this node's peer URLs have changed. A change to loopback does not count, because it means that the node
+/// started before its network was up.
 fn has_moved(member: &Member, peer_urls: &[String]) -> bool {
     let is_local = |url: &String| {
         let host = url.parse::<tonic::transport::Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
@@ -181,7 +182,7 @@ mod tests {
         (member, own)
     }
 
-    /// After a reboot it was in no DNS answer, until somebody started it once more.
+    /// Otherwise the node would be missing from DNS responses after a reboot, until its next restart.
     #[test]
     fn a_node_that_was_started_before_its_network_keeps_its_place() {
         let (member, mut own) = known();
@@ -190,15 +191,16 @@ mod tests {
         assert_eq!((update.peer_urls, update.public.unwrap().ips), (None, member.public.ips.clone()));
         own.public.ips = vec!["203.0.113.8".parse().unwrap()];
         let update = difference(&member, &own, &own.peer_urls).unwrap();
-        assert_eq!(update.public.unwrap().ips, own.public.ips, "another address is one");
+        assert_eq!(update.public.unwrap().ips, own.public.ips, "a new address is published");
     }
 
-    /// `init --public-ip`, a reboot, `run`: listeners were sent to an address behind the router, and nothing said so.
+    /// After `init --public-ip`, a reboot and `run`, listeners are sent to a private address. The operator needs a
+    /// warning.
     #[test]
     fn options_that_were_typed_once_are_missed_when_they_are_gone() {
         let (member, _) = known();
         let mut now = PublicFace { ips: Vec::new(), ..member.public.clone() };
-        assert_eq!(other_options(&member, &now), None, "no address is no other one");
+        assert_eq!(other_options(&member, &now), None, "a missing address is not a change");
         (now.ips, now.max_clients) = (vec!["10.0.0.7".parse().unwrap()], 1_000);
         let said = other_options(&member, &now).unwrap();
         assert!(
@@ -206,6 +208,8 @@ mod tests {
             "{said}"
         );
         let new = Member { client_urls: Vec::new(), ..member };
-        assert_eq!(other_options(&new, &now), None, "it has not run before");
+        assert_eq!(other_options(&new, &now), None, "the node has not run before");
     }
 }
+
+//~ APPLIED_LIMIT>APPLY_TIMEOUT Entry>MemberEntry told>options_checked level_is_news>level_changed is_elsewhere>addresses_differ elsewhere>address_changed place>without_scheme other_options>changed_options_warning lasting>assignments said>warning a_node_that_was_started_before_its_network_keeps_its_place>node_started_before_its_network_keeps_its_addresses options_that_were_typed_once_are_missed_when_they_are_gone>changed_options_produce_a_warning

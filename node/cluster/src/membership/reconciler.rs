@@ -1,5 +1,5 @@
-//! The leader's task that brings Raft's membership in line with the member list, a safe step at a time; and that hands on to
-//! who can be reached, where it is not itself.
+//! The leader's task that makes the Raft membership match the member list, one safe step at a time. It also transfers
+//! leadership if the other nodes cannot reach the leader.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,20 +15,21 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{peer::Loads, raft::RaftHandle, view};
 
-/// How often the membership is looked at when nothing changes (a learner catches up without a change of the catalog).
+/// Polling is needed because a learner catches up without changing the catalog.
 const TICK: Duration = Duration::from_millis(500);
 
-/// The status changes with every entry applied: membership need not be looked at for each.
+/// Minimum time between two checks. The Raft status changes with every applied entry, which is too often to check each
+/// time.
 const SETTLE: Duration = Duration::from_millis(50);
 
-/// How long one step may take.
+/// Timeout for one membership change.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long handing on may take, which holds up changes: ten times what it takes.
+/// Timeout for a leadership transfer, which blocks writes. It is ten times the usual duration.
 const HAND_ON_LIMIT: Duration = Duration::from_secs(1);
 
-/// Brings voters and learners in line with the member list while this node leads, until `stop`. A node that the others do not
-/// reach does not lead: it hands on, and lets others stand for election first.
+/// Makes the voters and learners match the member list while this node is the leader, until `stop`.
+/// If the other nodes cannot reach this node, it transfers leadership and lets them stand for election first.
 pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut catalog, mut status, mut reports) = (raft.watch_catalog(), raft.watch_status(), loads.watch());
@@ -42,11 +43,11 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                     return;
                 };
                 match done {
-                    Ok(to) => tracing::warn!(to = %hex_id(to), "the others do not reach this node: another leads now"),
-                    // Who leads now cannot tell it.
-                    Err(_) if !raft.leads() => tracing::warn!("the others do not reach this node: it leads no more"),
+                    Ok(to) => tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership"),
+                    // The new leader cannot reach this node to confirm the transfer.
+                    Err(_) if !raft.leads() => tracing::warn!("other nodes cannot reach this node; stepped down as leader"),
                     Err(error) => {
-                        tracing::warn!(to = %hex_id(better), %error, "the others do not reach this node, and it still leads");
+                        tracing::warn!(to = %hex_id(better), %error, "other nodes cannot reach this node, and the leadership transfer failed");
                         if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
                             return;
                         }
@@ -66,7 +67,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                     }
                     Err(ConsensusError::NotLeader { .. }) => {}
                     Err(error) => {
-                        tracing::warn!(?step, %error, "membership could not be changed; trying again");
+                        tracing::warn!(?step, %error, "membership change failed; retrying");
                         if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
                             return;
                         }
@@ -87,38 +88,38 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
     })
 }
 
-/// Whom this node hands leadership on to, if it leads and is not reached. Without it leading, it leaves the next election to
-/// those who could.
+/// The node to transfer leadership to, if this node is the leader and is unreachable. An unreachable node also delays
+/// its candidacy in the next election.
 fn better(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
     let better = better_leader(&view::picture(raft, loads), &raft.status().matched);
     raft.consensus().set_reluctant(better.is_some());
     better.filter(|_| raft.leads())
 }
 
-/// Raises the cluster's feature level where every member can follow.
+/// Raises the cluster's feature level once every member supports the next one.
 async fn raise_level(raft: &RaftHandle) {
     let known = raft.consensus().level_known();
     let Some(to) = raft.read(|machine| machine.next_level(known)).filter(|_| raft.leads()) else { return };
     match raft.propose(Command::Raise { to }).await {
-        Ok(_) => tracing::info!(level = %to, "every member knows it: the cluster's feature level is raised"),
-        // It is looked at again within half a second.
+        Ok(_) => tracing::info!(level = %to, "raised the cluster's feature level; every member supports it"),
+        // The next poll retries within half a second.
         Err(error) => tracing::debug!(%error, "the feature level could not be raised yet"),
     }
 }
 
-/// The next step, if this node leads and one is due.
+/// The next membership change, if this node is the leader and one is due.
 fn wanted(raft: &RaftHandle, loads: &Loads) -> Option<Step> {
-    // Before `Init` there are voters and no members: nobody is to be removed for that.
+    // Before `Init` the member list is empty, which must not cause the voters to be removed.
     if !raft.leads() || raft.read(|machine| machine.cluster_id()).is_none() {
         return None;
     }
     let status = raft.status();
-    // Voted out itself, it leads until its successor does, and has nothing more to say: openraft panics when asked for
-    // another change then (found by the simulation).
+    // A leader that has removed itself from the voters still leads until its successor takes over. openraft panics if
+    // it is asked for another membership change in that state.
     if !status.voters.contains(&status.node_id) {
         return None;
     }
-    // Who speaks and is not reached takes no entries: it is as good as silent.
+    // A node that sends reports but accepts no connections receives no entries, so it counts as unreachable.
     let unreached = raft.peers().doors().unreached();
     let age_ms =
         |node, heard_ms: u64| unreached.get(&node).map_or(heard_ms, |unreached| unreached.for_ms.max(heard_ms));
@@ -146,11 +147,11 @@ async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError>
     match step.clone() {
         Step::SetLearner { id, addr } => consensus.set_learner(id, addr, limit).await,
         Step::SetVoters(voters) if !voters.contains(&raft.node_id()) => {
-            // Its successor carries it out, so that nobody has to miss a leader first.
+            // Leave this step to a successor, so that the cluster does not have to wait for an election timeout.
             match consensus.hand_over(None, STEP_TIMEOUT).await {
                 Ok(_) => Ok(()),
                 Err(error) => {
-                    tracing::warn!(%error, "leadership could not be handed over before leaving");
+                    tracing::warn!(%error, "cannot transfer leadership before leaving the voters");
                     consensus.set_voters(voters, limit).await
                 }
             }
@@ -159,3 +160,5 @@ async fn carry_out(raft: &RaftHandle, step: &Step) -> Result<(), ConsensusError>
         Step::RemoveLearners(nodes) => consensus.remove_learners(nodes, limit).await,
     }
 }
+
+//~ TICK>POLL_INTERVAL SETTLE>CHECK_INTERVAL_MIN HAND_ON_LIMIT>TRANSFER_TIMEOUT better#4>transfer_target wanted>due_step carry_out>apply_step heard_ms>last_seen_ms

@@ -1,24 +1,23 @@
-//! A member that was removed, and calls all the same: it is told so, and nothing else.
+//! The error with which every request from a removed member is rejected.
 
 use autoradio_machine::{ClusterId, NodeId, hex_id};
 use tonic::{Code, Status};
 
 use crate::raft::RaftHandle;
 
-/// etcd's words for it (`rafthttp`).
+/// etcd's wording, from `rafthttp`.
 const REMOVED: &str = "the member has been permanently removed from the cluster";
 
-/// Refuses a member that was removed, once the consensus knows it no more.
+/// Rejects a removed member once it has also left the Raft membership.
 pub(crate) fn refuse(raft: &RaftHandle, node: NodeId) -> Result<(), Status> {
     if raft.is_gone(node) { Err(status(node, raft.cluster_id())) } else { Ok(()) }
 }
 
-/// What a removed member is told.
 fn status(node: NodeId, cluster: ClusterId) -> Status {
     Status::failed_precondition(format!("{REMOVED}: node {}, cluster {}", hex_id(node), hex_id(cluster)))
 }
 
-/// Whether it is what this node was told.
+/// Whether `status` means that this node has been removed from the cluster.
 pub(crate) fn is_told(status: &Status) -> bool {
     status.code() == Code::FailedPrecondition && status.message().starts_with(REMOVED)
 }
@@ -34,3 +33,5 @@ mod tests {
         assert!(!is_told(&Status::unavailable(REMOVED)));
     }
 }
+
+//~ is_told>is_removal it_is_told_from_other_refusals>removal_is_distinguished_from_other_errors

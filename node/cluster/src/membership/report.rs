@@ -1,5 +1,5 @@
-//! Sends this node's load to every other member once a second, over one call each that stays open: whole at first, then what
-//! changed.
+//! Sends this node's load to every other member once a second, on one streaming RPC each. The first report is complete,
+//! and later ones carry only the changes.
 
 use std::{
     collections::BTreeMap,
@@ -27,17 +27,17 @@ use crate::{
     trust::{TrustError, random},
 };
 
-/// How often a node says how it is.
 const EVERY: Duration = Duration::from_secs(1);
 
 /// The shortest time between two reports. A change of claims is reported at once, but many changes share one report.
 const SPACING: Duration = Duration::from_millis(100);
 
-/// First and longest wait before a member is called again.
+/// Minimum and maximum backoff before reconnecting to a member.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// Gathers this node's load once a second, for `loads` and for `sender`'s receivers, until `stop`; and at once when its claims
-/// change or it is `leaving`, so that the others send nobody here any more. Its numbers must grow.
+/// Samples this node's load once a second and publishes it to `loads` and `sender`, until `stop`.
+/// It also samples at once when the node's claims change, and when it is `leaving`, so that other nodes stop
+/// redirecting listeners to it. `gather` must return increasing sequence numbers.
 pub async fn refresh_own_load(
     gather: impl Fn() -> Load,
     raft: RaftHandle,
@@ -65,7 +65,8 @@ pub async fn refresh_own_load(
     }
 }
 
-/// Keeps a reporter for each other member until `stop`; members that go or move get theirs ended.
+/// Runs one reporter per other member until `stop`. A reporter is stopped when its member is removed or changes its
+/// URL.
 pub fn report_to_all(
     peers: Peers,
     raft: RaftHandle,
@@ -111,7 +112,7 @@ pub fn report_to_all(
     })
 }
 
-/// What makes this process another than any that has this node's id.
+/// Distinguishes this process from any other process that uses the same node id.
 #[derive(Clone, Debug)]
 pub struct Process {
     instance: u64,
@@ -119,15 +120,15 @@ pub struct Process {
 }
 
 impl Process {
-    /// This process, with a random number.
+    /// Picks a random instance number.
     ///
     /// # Errors
-    /// No randomness.
+    /// Fails if the system's random number generator fails.
     pub fn new() -> Result<Self, TrustError> {
         Ok(Self { instance: u64::from_be_bytes(random()?), has_twin: CancellationToken::new() })
     }
 
-    /// Waits until a member says that another process is this node, too.
+    /// Waits until a member reports that another process is running with this node's id.
     pub async fn has_twin(&self) {
         self.has_twin.cancelled().await;
     }
@@ -142,7 +143,7 @@ struct Reporter {
 }
 
 impl Reporter {
-    /// Reports to one member until `stop`, calling again when the call ends.
+    /// Reports to one member until `stop`, and reconnects whenever the stream ends.
     async fn report_to(&self, node: NodeId, stop: CancellationToken) {
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
@@ -150,11 +151,11 @@ impl Reporter {
             match stop.run_until_cancelled(self.report_once(node)).await {
                 None => return,
                 Some(Ok(())) => {
-                    tracing::debug!(node = %format_args!("{node:x}"), "load reports: the other side closed")
+                    tracing::debug!(node = %format_args!("{node:x}"), "load report stream closed by the peer")
                 }
                 Some(Err(status)) if removed_member::is_told(&status) => self.peers.tell_removed(),
                 Some(Err(status)) => {
-                    tracing::debug!(node = %format_args!("{node:x}"), %status, "load reports broke off")
+                    tracing::debug!(node = %format_args!("{node:x}"), %status, "load report stream failed")
                 }
             }
             if began.elapsed() > RETRY.1 {
@@ -169,7 +170,7 @@ impl Reporter {
     async fn report_once(&self, node: NodeId) -> Result<(), tonic::Status> {
         let client = self.peers.client_on(node, Lane::Control);
         let mut client = client.map_err(|error| tonic::Status::internal(error.to_string()))?;
-        // Of this call alone: counts of a process that has ended since mean nothing.
+        // The echo is per stream, because counts from a peer that has since restarted are meaningless.
         let echo = Arc::new(AtomicU64::new(0));
         let meter = self.peers.doors().meters.of(node);
         meter.reports_restarted();
@@ -183,7 +184,7 @@ impl Reporter {
                 LoadReport { node_id, load, instance, echo: echo.load(Ordering::Relaxed), after }
             })
         };
-        // Where no connection can be made, no report is sent.
+        // Count the attempt here too, because no report is sent if connecting fails.
         self.peers.doors().called(node);
         let mut replies = client.report(reports).await?.into_inner();
         while let Some(reply) = replies.message().await? {
@@ -199,7 +200,8 @@ impl Reporter {
     }
 }
 
-/// Whom the node that answered does not reach. What cannot be read is of a later version, and not worth a broken call.
+/// The nodes that the responder cannot reach. An unreadable list comes from a later version, and is ignored to keep the
+/// stream open.
 fn unreached(reply: &ReportReply) -> BTreeMap<NodeId, Unreached> {
     if reply.unreached.is_empty() {
         BTreeMap::new()
@@ -207,3 +209,5 @@ fn unreached(reply: &ReportReply) -> BTreeMap<NodeId, Unreached> {
         serde_json::from_slice(&reply.unreached).unwrap_or_default()
     }
 }
+
+//~ EVERY>REPORT_INTERVAL SPACING>REPORT_INTERVAL_MIN Process>ProcessInstance has_twin#0>duplicate_found has_twin#2>wait_for_duplicate lasting>supervisor said_good_bye>reported_leaving doors#1>reachability

@@ -1,4 +1,4 @@
-//! Load reports of one node as they come in, each answered.
+//! Receives the load reports of one node and responds to each.
 
 use std::{
     pin::Pin,
@@ -17,13 +17,13 @@ use tonic::{Status, Streaming};
 use super::removed_member;
 use crate::{peer::Loads, raft::RaftHandle};
 
-/// Takes reports in and answers them, for as long as they come and until the node stops.
+/// Stream of responses to incoming load reports. It ends when the reports end or this node stops.
 pub(crate) struct Reports {
     from: NodeId,
     reports: Streaming<LoadReport>,
     raft: RaftHandle,
     loads: Loads,
-    /// What the next report may be a change of.
+    /// The base for the next report if that is a delta.
     last: Option<Arc<Load>>,
     stop: Pin<Box<WaitForCancellationFutureOwned>>,
 }
@@ -43,7 +43,7 @@ impl Reports {
         let from = self.from;
         removed_member::refuse(&self.raft, from)?;
         if report.node_id != from {
-            return Err(Status::invalid_argument(format!("node {from:x} reports for node {:x}", report.node_id)));
+            return Err(Status::invalid_argument(format!("node {from:x} sent a report for node {:x}", report.node_id)));
         }
         let load = Arc::new(read(report, self.last.as_deref())?);
         self.last = Some(load.clone());
@@ -52,30 +52,31 @@ impl Reports {
         if has_twin {
             tracing::error!(
                 node = %format_args!("{from:x}"),
-                "two processes are this node at the same time: its data folder was copied; both are told to end"
+                "two processes are running as this node because its data folder was copied; telling both to exit"
             );
         }
         Ok(ReportReply { seen, has_twin, unreached: self.unreached() })
     }
 
-    /// Whom this node does not reach. The caller may be among them: its own calls arrive all the same.
+    /// The nodes that this node cannot reach, as JSON. They may include the sender, because a link can fail in one
+    /// direction only.
     fn unreached(&self) -> Bytes {
         let unreached = self.raft.peers().doors().unreached();
         if unreached.is_empty() {
             return Bytes::new();
         }
-        serde_json::to_vec(&unreached).expect("there are only texts and numbers in it").into()
+        serde_json::to_vec(&unreached).expect("strings and numbers always serialize").into()
     }
 }
 
-/// The load that a report brings, whole or as a change of `last`.
+/// Decodes a report, which is either complete or a delta against `last`.
 fn read(report: &LoadReport, last: Option<&Load>) -> Result<Load, Status> {
     let unreadable =
-        |error: serde_json::Error| Status::invalid_argument(format!("a load report that cannot be read: {error}"));
+        |error: serde_json::Error| Status::invalid_argument(format!("invalid load report: {error}"));
     let Some(after) = report.after else { return serde_json::from_slice(&report.load).map_err(unreadable) };
     let change: LoadChange = serde_json::from_slice(&report.load).map_err(unreadable)?;
     let before = last.filter(|last| last.sequence == after);
-    let before = before.ok_or_else(|| Status::aborted("the load report before this one has not come; begin anew"))?;
+    let before = before.ok_or_else(|| Status::aborted("the previous load report is missing; restart the stream"))?;
     Ok(change.apply(before))
 }
 
@@ -118,3 +119,5 @@ mod tests {
         assert!(read(&bad, None).is_err());
     }
 }
+
+//~ Reports>ReportReceiver take_in>handle a_change_is_read_by_who_has_what_it_changes>delta_needs_the_previous_report

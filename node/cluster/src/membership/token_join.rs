@@ -1,4 +1,4 @@
-//! Joining by a token, over TLS: both ends of it.
+//! Client and server side of joining with a token over TLS.
 
 use std::{net::IpAddr, time::Instant};
 
@@ -24,19 +24,20 @@ use crate::{
     },
 };
 
-/// What a node that joined was given.
+/// The result of a successful join.
 #[derive(Debug)]
 pub struct Joined {
-    /// Who it is, and who the others are.
+    /// The new node's id and the member list.
     pub reply: JoinReply,
-    /// Its certificate.
+    /// The new node's certificate.
     pub issued: Issued,
-    /// The cluster's CA.
+    /// The cluster's CA certificate.
     pub ca: CertificateDer<'static>,
 }
 
-/// Asks the member at `url` to make this node a member, by a token. Says nothing before the other side has shown a
-/// certificate of the CA that the token knows; the token's secret is not sent.
+/// Asks the member at `url` to admit this node with a join token.
+/// No request is sent until the member has presented a certificate from the CA that the token pins. The token's secret
+/// is never sent.
 ///
 /// # Errors
 /// [`JoinError`].
@@ -63,7 +64,7 @@ pub fn join_by_token<'a>(
         };
         let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
         let exporter = exporter.map_err(|error| unreachable(error.to_string()))?;
-        let (name, ca) = verifier.found().ok_or_else(|| unreachable("it showed no certificate".into()))?;
+        let (name, ca) = verifier.found().ok_or_else(|| unreachable("the server presented no certificate".into()))?;
         let public_key = key.public_key_raw();
         let claim = JoinClaim {
             exporter: &exporter,
@@ -88,24 +89,24 @@ pub fn join_by_token<'a>(
         };
         let channel = at.over(stream).await.map_err(|error| unreachable(error.to_string()))?;
         let mut reply = join::ask(url.into(), channel, request).await?;
-        let given = reply.certificate.take().ok_or_else(|| refused("it gave no certificate".into()))?;
+        let given = reply.certificate.take().ok_or_else(|| refused("the response contains no certificate".into()))?;
         let (issued, _) = certificates::read(given);
         if reply.cluster_id != name.cluster_id {
-            return Err(refused("its certificate and its answer name two clusters".into()));
+            return Err(refused("the server's certificate and its response name different clusters".into()));
         }
         Ok(Joined { reply, issued, ca })
     })
 }
 
-/// Whether a node is there that speaks TLS; nothing is said to it.
+/// Whether the node at `at` uses TLS. No request is sent.
 pub(crate) async fn speaks_tls(at: &PeerUrl) -> bool {
-    // A hash that no CA has: the handshake ends when the other side has shown its certificate.
+    // No CA has this hash, so the handshake fails as soon as the server presents its certificate.
     let verifier = JoinVerifier::new([0; 16]);
     at.connect_tls(verifier.client_config()).await.is_err_and(|error| distrust(&error).is_some())
 }
 
 impl JoinService {
-    /// Lets a node in that has a token.
+    /// Admits a node that presents a join token.
     pub(crate) async fn by_token(
         &self,
         request: JoinRequest,
@@ -114,23 +115,23 @@ impl JoinService {
     ) -> Result<JoinReply, Status> {
         let peer_urls = join::check(&request).map_err(Status::invalid_argument)?;
         if let Some(plain) = peer_urls.iter().find(|url| !url.starts_with("https://")) {
-            let text = format!("{plain}: nodes of this cluster are reached by TLS; say https://");
+            let text = format!("{plain}: nodes of this cluster use TLS; change the URL to https://");
             return Err(Status::invalid_argument(text));
         }
         if request.token_proof.is_empty() {
-            let text = "this cluster lets nodes in by a join token; make one on a member: radioctl token create";
+            let text = "this cluster requires a join token; create one on a member: radioctl token create";
             return Err(Status::failed_precondition(text));
         }
         let _permit = self.gate.enter(from, Instant::now())?;
         self.barrier().await?;
-        // Before the token is used: without the time there is no certificate.
+        // Issuing a certificate needs the cluster time, so check for it before the token is consumed.
         certificates::time_s(&self.raft).await?;
         if let Err(status) = self.check_proofs(&request, exporter) {
             self.gate.failed(from, Instant::now());
-            tracing::warn!(%from, name = %request.name.escape_debug(), "a node was not let in: {}", status.message());
+            tracing::warn!(%from, name = %request.name.escape_debug(), "rejected a join request: {}", status.message());
             return Err(status);
         }
-        // For the better words; what counts is decided when the entry is applied.
+        // This only gives a better error message. The binding check happens when the entry is applied.
         join::find(&self.raft.catalog(), &request.name, &peer_urls).map_err(Status::already_exists)?;
         let (public_key, key_proof) = (request.public_key.clone(), request.key_proof.clone());
         let join = TokenJoin {
@@ -143,7 +144,7 @@ impl JoinService {
         let node_id = match self.raft.propose_as(&asker, Command::Trust(TrustCommand::Join(join))).await {
             Ok(proposed) => match proposed.response {
                 Answer::Member(member) => member.id,
-                other => return Err(Status::internal(format!("joining was answered with {other:?}"))),
+                other => return Err(Status::internal(format!("unexpected response to a join: {other:?}"))),
             },
             Err(error) => {
                 return Err(match error.refusal() {
@@ -181,7 +182,7 @@ impl JoinService {
         Ok(())
     }
 
-    /// By this node where it has the CA's key, else by another.
+    /// Issues the certificate locally if this node has the CA key, and requests it from another member otherwise.
     async fn certificate(&self, node_id: u64, public_key: &[u8], key_proof: &[u8]) -> Result<CertifyReply, Status> {
         let peers = self.raft.peers();
         if let Some(authority) = peers.keyring().authority() {
@@ -197,3 +198,5 @@ impl JoinService {
 fn denied(refusal: &TrustRefusal) -> Status {
     Status::permission_denied(refusal.to_string())
 }
+
+//~ Joined>JoinOutcome speaks_tls>uses_tls asker>requester

@@ -1,5 +1,5 @@
-//! What was found right not long ago. No password is kept, nor anything that one could be found by without the key, which
-//! is this process' own.
+//! Caches recent successful password checks. It stores only HMACs under a per-process key, so a password cannot be
+//! recovered without that key.
 
 use std::{
     collections::BTreeMap,
@@ -9,17 +9,17 @@ use std::{
 use autoradio_process::connection_limits::Block;
 use ring::{digest::SHA256_OUTPUT_LEN, hmac};
 
-/// How long a password that was right need not be checked again after it was last used: encoders say it with each title, and
-/// when their line broke.
+/// How long a verified password stays cached after its last use. Encoders send it with every title update and every
+/// reconnect.
 const RIGHT_FOR: Duration = Duration::from_secs(600);
-/// How long it is remembered from where somebody was let in.
+/// How long the network of a successful login is remembered.
 const PLACE_FOR: Duration = Duration::from_secs(24 * 3_600);
-/// Of each; beyond, the one that was used first is forgotten.
+/// Maximum number of entries in each map. The least recently used entry is evicted.
 const REMEMBERED_MAX: usize = 4_096;
 
 type Mark = [u8; SHA256_OUTPUT_LEN];
 
-/// What is remembered.
+/// Recently verified passwords, and the networks that they came from.
 #[derive(Debug)]
 pub(super) struct Known {
     key: hmac::Key,
@@ -27,7 +27,7 @@ pub(super) struct Known {
     places: BTreeMap<Mark, Instant>,
 }
 
-/// A password with its hash, and a hash with where somebody comes from, as they are remembered.
+/// The cache keys of one login: HMACs of (hash, password) and of (hash, network).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Marks {
     password: Mark,
@@ -35,13 +35,13 @@ pub(super) struct Marks {
 }
 
 impl Known {
-    /// Nothing yet. Marks are made with this key.
+    /// An empty cache that computes its HMACs with `key`.
     pub(super) fn new(key: &[u8]) -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, key);
         Self { key, right: BTreeMap::new(), places: BTreeMap::new() }
     }
 
-    /// The marks of a login. The hash is in both: after a change of the password nothing is known.
+    /// Computes the cache keys of a login. Both include the hash, so changing the password invalidates them.
     pub(super) fn marks(&self, hash: &str, password: &str, from: Option<Block>) -> Marks {
         let mark = |what: &[u8], value: &[u8]| {
             let mut context = hmac::Context::with_key(&self.key);
@@ -54,7 +54,7 @@ impl Known {
         Marks { password: mark(b"password", password.as_bytes()), place: mark(b"place", place.as_bytes()) }
     }
 
-    /// Whether the password was right not long ago.
+    /// Whether the password was verified recently. A hit renews the entry.
     pub(super) fn is_right(&mut self, marks: &Marks, now: Instant) -> bool {
         let used = self.right.get_mut(&marks.password).filter(|used| now.duration_since(**used) < RIGHT_FOR);
         let is_right = used.is_some();
@@ -64,12 +64,12 @@ impl Known {
         is_right
     }
 
-    /// Whether somebody was let in from there.
+    /// Whether a login for this hash recently succeeded from the same network.
     pub(super) fn is_known(&self, marks: &Marks, now: Instant) -> bool {
         self.places.get(&marks.place).is_some_and(|used| now.duration_since(*used) < PLACE_FOR)
     }
 
-    /// Remembers what was found. Who is wrong once is a stranger again.
+    /// Records the result of a check. One failure removes the network from the known ones.
     pub(super) fn found(&mut self, marks: &Marks, right: bool, now: Instant) {
         if right {
             remember(&mut self.right, marks.password, RIGHT_FOR, now);
@@ -107,14 +107,14 @@ mod tests {
         for other in [known.marks("other", "secret", home), known.marks("hash", "Secret", home)] {
             assert!(!known.is_right(&other, now));
         }
-        assert!(!known.is_known(&known.marks("hash", "secret", None), now), "from elsewhere");
-        // Each use counts.
+        assert!(!known.is_known(&known.marks("hash", "secret", None), now), "a different network");
+        // Each use renews the entry.
         let later = now + RIGHT_FOR - Duration::from_secs(1);
         assert!(known.is_right(&marks, later) && known.is_right(&marks, later + Duration::from_secs(2)));
         assert!(!known.is_right(&marks, later + 2 * RIGHT_FOR));
         let guess = known.marks("hash", "guess", home);
         known.found(&guess, false, now);
-        assert!(!known.is_known(&marks, now), "somebody tries passwords there");
+        assert!(!known.is_known(&marks, now), "a wrong guess came from this network");
     }
 
     #[test]
@@ -125,6 +125,8 @@ mod tests {
             known.found(&marks, true, now + Duration::from_millis(number as u64));
         }
         assert_eq!((known.right.len(), known.places.len()), (REMEMBERED_MAX, 1));
-        assert!(!known.is_right(&known.marks("hash", "0", None), now), "the first is forgotten");
+        assert!(!known.is_right(&known.marks("hash", "0", None), now), "the oldest entry is evicted");
     }
 }
+
+//~ RIGHT_FOR>PASSWORD_TTL PLACE_FOR>NETWORK_TTL REMEMBERED_MAX>ENTRIES_MAX Mark>CacheKey Marks>LoginKeys Known>PasswordCache known>cache right#0>passwords right#3>is_valid places>networks place>network marks>keys is_right>is_verified is_known>is_known_network found>record life>ttl what_was_right_is_known_for_a_while_and_only_with_the_same_hash>verified_password_is_cached_per_hash_until_it_expires a_bounded_number_is_remembered>cache_size_is_bounded

@@ -1,7 +1,7 @@
-//! The threads that check chosen passwords: two of this process', each with its own memory.
+//! Two dedicated threads that run the slow password hashes, each with its own reusable buffer.
 //!
-//! The allocator keeps what a thread gave back, for each thread: forty wrong passwords, checked in whatever thread had time,
-//! cost half a gigabyte for good.
+//! The allocator keeps freed memory per thread. On a shared thread pool, forty wrong passwords permanently cost half a
+//! gigabyte.
 
 use std::{
     net::IpAddr,
@@ -16,14 +16,14 @@ use tokio::{sync::oneshot, time::timeout};
 
 use super::{cache::Known, phc_format::Form, queue::Line};
 
-/// Checks at a time: each takes 19 MiB and a core for some 20 ms. This also bounds how fast passwords can be tried.
+/// Each check takes 19 MiB and about 20 ms of CPU time. The thread count also limits how fast passwords can be guessed.
 const THREADS: usize = 2;
-/// How long somebody waits for his turn; beyond he is told to come again.
+/// How long a caller waits for a queued check before it gets [`Busy`].
 const TURN_LIMIT: Duration = Duration::from_secs(10);
-/// Bytes of the key that marks are made with.
+/// Length of the cache's HMAC key.
 const KEY_BYTES: usize = 32;
 
-/// Too many are being checked.
+/// The queue of password checks is full, or the check timed out in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many passwords are being checked now; try again in a moment")]
 pub struct Busy;
@@ -48,21 +48,22 @@ impl Checks {
     fn new() -> Self {
         let mut key = [0; KEY_BYTES];
         if let Err(error) = getrandom::fill(&mut key) {
-            // Marks are in this process' memory only; they could then be compared with another's.
-            tracing::warn!(%error, "the system has no randomness");
+            // The all-zero key still works, and the HMACs stay in this process's memory. They only become comparable
+            // with those of another process.
+            tracing::warn!(%error, "cannot generate a random key for the password cache");
         }
         Self { line: Mutex::default(), job: Condvar::new(), known: Mutex::new(Known::new(&key)) }
     }
 
     fn line(&self) -> MutexGuard<'_, Waiting> {
-        self.line.lock().expect("nothing panics while it holds the line")
+        self.line.lock().expect("the queue lock is not poisoned")
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().expect("nothing panics while it holds what is known")
+        self.known.lock().expect("the cache lock is not poisoned")
     }
 
-    /// Puts a job in line, and says whether there was room.
+    /// Queues a job. Returns false if the queue is full.
     fn submit(&'static self, network: Option<Block>, known: bool, job: Job) -> bool {
         let mut waiting = self.line();
         if !waiting.line.push(network, known, job) {
@@ -71,7 +72,7 @@ impl Checks {
         if waiting.threads < THREADS {
             match std::thread::Builder::new().name("passwords".into()).spawn(|| self.work()) {
                 Ok(_works_on) => waiting.threads += 1,
-                Err(error) => tracing::error!(%error, "there is no thread to check passwords with"),
+                Err(error) => tracing::error!(%error, "cannot start a thread for password checks"),
             }
         }
         drop(waiting);
@@ -79,23 +80,23 @@ impl Checks {
         true
     }
 
-    /// Works until the process ends.
+    /// Runs jobs until the process exits.
     fn work(&self) {
         let mut memory = Vec::new();
         loop {
             let waiting = self.job.wait_while(self.line(), |waiting| waiting.line.is_empty());
-            let job = waiting.expect("nothing panics while it holds the line").line.next();
-            // A thread less would be missed by all who log in.
+            let job = waiting.expect("the queue lock is not poisoned").line.next();
+            // Catch panics, because losing a thread would slow down every login.
             if let Some(job) = job
                 && catch_unwind(AssertUnwindSafe(|| job(&mut memory))).is_err()
             {
-                tracing::error!("the check of a password broke off");
+                tracing::error!("a password check panicked");
             }
         }
     }
 }
 
-/// Does something in its turn, in memory that is used again. `known` are before all others.
+/// Runs `work` on a hashing thread with that thread's buffer. Jobs from a `known` network have priority.
 pub(super) async fn in_turn<T: Send + 'static>(
     network: Option<Block>,
     known: bool,
@@ -103,7 +104,7 @@ pub(super) async fn in_turn<T: Send + 'static>(
 ) -> Result<T, Busy> {
     let (answer, answered) = oneshot::channel();
     let job = move |memory: &mut Vec<Memory>| {
-        // Who has gone meanwhile costs nothing.
+        // Skip the work if the caller has stopped waiting.
         if !answer.is_closed() {
             let _told = answer.send(work(memory));
         }
@@ -117,7 +118,7 @@ pub(super) async fn in_turn<T: Send + 'static>(
     }
 }
 
-/// Whether this is the password of a hash that takes a while.
+/// Verifies a password against a slow hash, using the cache if possible.
 pub(super) async fn check(hash: &str, form: Form, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
     let network = from.map(Block::site);
     let (marks, now) = (CHECKS.known().marks(hash, password, network), Instant::now());
@@ -129,3 +130,5 @@ pub(super) async fn check(hash: &str, form: Form, password: &str, from: Option<I
     CHECKS.known().found(&marks, right, Instant::now());
     Ok(right)
 }
+
+//~ TURN_LIMIT>QUEUE_TIMEOUT Checks>HashPool CHECKS>POOL Waiting>PoolState line#0>state line#3>lock_state line#1>queue known#0>cache known#2>lock_cache in_turn>run_queued answer>sender answered>receiver _told>_sent _works_on>_detached marks#0>keys right>is_valid

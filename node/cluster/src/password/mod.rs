@@ -1,4 +1,4 @@
-//! Passwords of sources and users: how they are made, hashed and checked. Those that we make are shown once.
+//! Generates, hashes and verifies the passwords of sources and users. A generated password is shown only once.
 
 mod cache;
 mod checks;
@@ -13,43 +13,43 @@ use tonic::Status;
 pub(crate) use self::checks::Busy;
 use self::phc_format::Form;
 
-/// Letters and digits that are not taken for one another when read aloud or typed off a screen.
+/// Letters and digits that are hard to confuse when read aloud or copied from a screen.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
 
-/// 20 characters of 52: 114 bits.
+/// 20 characters from an alphabet of 52 give 114 bits.
 const LENGTH: usize = 20;
 
-/// So many of these are different in nearly all that are random, and in few that are not.
+/// Nearly all generated passwords have at least this many distinct characters, and few chosen ones do.
 const DIFFERENT_MIN: usize = 12;
 
 /// The longest password that is hashed, in bytes.
 const PASSWORD_BYTES_MAX: usize = 512;
 
 fn failed(reason: impl std::fmt::Display) -> Status {
-    Status::internal(format!("no password could be made: {reason}"))
+    Status::internal(format!("cannot generate or hash the password: {reason}"))
 }
 
-/// A new password and its hash as a PHC string.
+/// Generates a password. Returns it with its hash as a PHC string.
 pub fn make() -> Result<(String, String), Status> {
     let password = random(LENGTH).map_err(failed)?;
     let hash = phc_format::quick(&password).map_err(failed)?;
     Ok((password, hash))
 }
 
-/// The hash, as a PHC string, of a password that somebody chose.
+/// Hashes a user-chosen password into a PHC string.
 pub async fn hash(password: String) -> Result<String, Status> {
     if password.len() > PASSWORD_BYTES_MAX {
         return Err(Status::invalid_argument(format!("a password has at most {PASSWORD_BYTES_MAX} bytes")));
     }
-    // Who may set passwords was asked who he is.
+    // The caller is already authenticated, so the job gets priority.
     let made = checks::in_turn(None, true, move |memory| phc_format::slow(&password, memory)).await;
     made.map_err(|busy| Status::resource_exhausted(busy.to_string()))?.map_err(failed)
 }
 
-/// Whether a password is that of a hash, for somebody who comes from there.
+/// Verifies `password` against `hash`. The client's address `from` decides its position in the queue.
 ///
 /// # Errors
-/// `Busy`.
+/// `Busy` if too many checks are queued.
 pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<bool, Busy> {
     static TOLD: LazyLock<Seldom> = LazyLock::new(Seldom::default);
     if password.len() > PASSWORD_BYTES_MAX {
@@ -62,28 +62,28 @@ pub async fn check(hash: &str, password: &str, from: Option<IpAddr>) -> Result<b
         Err(_) if hash.is_empty() => Ok(false),
         Err(reason) => {
             if TOLD.is_due() {
-                tracing::warn!("nobody can log in with a stored password: its hash {reason}");
+                tracing::warn!("a stored password cannot be used to log in: its hash {reason}");
             }
             Ok(false)
         }
     }
 }
 
-/// Whether a hash may be stored.
+/// Validates a hash before it is stored.
 ///
 /// # Errors
-/// What is wrong with it, and what would be right.
+/// A message that explains the problem and the accepted values.
 pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
     Form::parse(hash).map(drop)
 }
 
-/// Whether checking a hash takes no time.
+/// Whether the hash is cheap enough to verify without queueing.
 pub fn is_quick(hash: &str) -> bool {
     matches!(Form::parse(hash), Ok(Form::Quick { .. }))
 }
 
-/// A hash that is checked at once, for a password that was right, looks like one that we made, and has a hash that takes a
-/// while.
+/// Returns a fast hash to replace a slow one, if the password looks generated. The caller must have verified the
+/// password.
 pub fn renewed(hash: &str, password: &str) -> Option<String> {
     if !is_ours(password) || is_quick(hash) {
         return None;
@@ -91,7 +91,7 @@ pub fn renewed(hash: &str, password: &str) -> Option<String> {
     phc_format::quick(password).ok()
 }
 
-/// Whether a password is as random as ours, as far as can be seen.
+/// Whether the password has the length, alphabet and variety of a generated one.
 fn is_ours(password: &str) -> bool {
     let has = |kind: fn(&u8) -> bool| password.bytes().any(|byte| kind(&byte));
     password.len() == LENGTH
@@ -102,13 +102,13 @@ fn is_ours(password: &str) -> bool {
         && password.bytes().collect::<BTreeSet<_>>().len() >= DIFFERENT_MIN
 }
 
-/// Random characters.
+/// Generates `length` random characters from [`ALPHABET`].
 ///
 /// # Errors
-/// The system has no randomness.
+/// Fails if the system's random number generator fails.
 pub(crate) fn random(length: usize) -> Result<String, String> {
     let mut password = String::with_capacity(length);
-    // Bytes beyond the last whole multiple of the alphabet would make some characters likelier.
+    // Discard bytes above the last whole multiple of the alphabet's size, to avoid modulo bias.
     let fair = 256 - 256 % ALPHABET.len();
     while password.len() < length {
         let mut bytes = [0; LENGTH];
@@ -121,3 +121,5 @@ pub(crate) fn random(length: usize) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests;
+
+//~ DIFFERENT_MIN>DISTINCT_MIN make>generate TOLD>LOG_THROTTLE renewed>rehash_if_generated is_ours>looks_generated fair>unbiased

@@ -1,8 +1,10 @@
-//! The forms of hashes, as PHC strings (<https://github.com/P-H-C/phc-string-format>), and what checking one may cost.
+//! Password hashes as PHC strings (<https://github.com/P-H-C/phc-string-format>), and limits on the cost of verifying
+//! them.
 //!
-//! Passwords that people choose are hashed with argon2id, which makes each guess dear. Those that we make have 114 random
-//! bits: nobody guesses one, however cheap it is. They are hashed with PBKDF2-HMAC-SHA256 in one round, which is one HMAC
-//! of the salt with the password as its key, so that a node can let a thousand encoders in within a second.
+//! User-chosen passwords are hashed with argon2id, which makes each guess expensive.
+//! Generated passwords have 114 random bits and cannot be guessed however cheap the hash is. They use one round of
+//! PBKDF2-HMAC-SHA256, which is a single HMAC of the salt keyed with the password. A node can therefore authenticate a
+//! thousand encoders within a second.
 
 use std::num::NonZeroU32;
 
@@ -16,43 +18,45 @@ use subtle::ConstantTimeEq;
 
 /// Memory, passes and lanes of argon2id (OWASP's choice): 19 MiB, 2, 1.
 const COST: (u32, u32, u32) = (19 * 1_024, 2, 1);
-/// The most memory that a hash may take, and the most work (memory and passes together), in KiB: RFC 9106's choice for where
-/// memory is short. That is a tenth of a second. Whoever may write a mount writes its hash, too.
+/// Limits on the memory and on the work (memory times passes) of a hash, in KiB. They match RFC 9106's recommendation
+/// for constrained memory and take about 0.1 s.
+/// A limit is needed because any user who may write a mount can also write its hash.
 const MEMORY_KIB_MAX: u32 = 64 * 1_024;
 const WORK_KIB_MAX: u64 = 3 * 64 * 1_024;
 
-/// The most that a hash of bcrypt may cost: a tenth of a second. etcd's have 10, unless it was told otherwise.
+/// A bcrypt hash of this cost takes about 0.1 s. etcd's default cost is 10.
 const BCRYPT_COST_MAX: u32 = 11;
 
 /// PBKDF2's name in PHC strings.
 const PBKDF2: &str = "pbkdf2-sha256";
-/// Its rounds: ours, and the most that are done without waiting for a turn. That is a tenth of a millisecond.
+/// PBKDF2 rounds for generated passwords. PBKDF2 is verified without queueing, so `ROUNDS_MAX` limits it to about 0.1
+/// ms.
 const ROUNDS: NonZeroU32 = NonZeroU32::MIN;
 const ROUNDS_MAX: u32 = 500;
-/// Bytes of its output.
+/// Length of the PBKDF2 output.
 const KEY_BYTES: usize = 32;
 
-/// Salt's length, in bytes (RFC 9106 recommends 16).
+/// RFC 9106 recommends 16 bytes.
 const SALT_BYTES: usize = 16;
-/// A PHC string with the longest salt and output is shorter.
+/// Enough for a PHC string with the longest salt and output.
 const TEXT_BYTES_MAX: usize = 512;
 
-/// A hash that may be checked.
+/// A parsed hash whose cost is within the limits.
 #[derive(Clone, Debug)]
 pub(super) enum Form {
-    /// Of a password that we made: checked at once.
+    /// PBKDF2, for generated passwords. Verified without queueing.
     Quick { rounds: NonZeroU32, salt: Salt, key: Output },
-    /// Of one that somebody chose: takes a while and much memory.
+    /// argon2id, for user-chosen passwords. Slow and memory-hard.
     Slow { argon2: Argon2<'static>, salt: Salt, key: Output },
-    /// From a real etcd's snapshot: takes a while.
+    /// bcrypt, imported from an etcd snapshot. Slow.
     Etcds { hash: String },
 }
 
 impl Form {
-    /// Reads a PHC string.
+    /// Parses a PHC string or a bcrypt hash.
     ///
     /// # Errors
-    /// What is wrong with it, and what would be right.
+    /// A message that explains the problem and the accepted values.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         if let Ok(parts) = text.parse::<HashParts>() {
             return if parts.get_cost() <= BCRYPT_COST_MAX {
@@ -61,7 +65,7 @@ impl Form {
                 Err(format!("costs too much to check: bcrypt's cost may be up to {BCRYPT_COST_MAX}"))
             };
         }
-        let unlike = || "is no hash of a password: radioctl makes them ($argon2id$… or $pbkdf2-sha256$…)".to_owned();
+        let unlike = || "is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)".to_owned();
         let phc = Some(text).filter(|text| text.len() <= TEXT_BYTES_MAX).and_then(|text| PasswordHash::new(text).ok());
         let phc = phc.ok_or_else(unlike)?;
         let (salt, key) = (phc.salt.ok_or_else(unlike)?, phc.hash.ok_or_else(unlike)?);
@@ -71,7 +75,7 @@ impl Form {
                     phc.params.get_decimal("i").filter(|rounds| *rounds <= ROUNDS_MAX).and_then(NonZeroU32::new);
                 let rounds = rounds.ok_or_else(|| {
                     format!(
-                        "may have 1 to {ROUNDS_MAX} rounds (i=): for passwords that people choose there is argon2id"
+                        "must have 1 to {ROUNDS_MAX} rounds (i=): use argon2id for user-chosen passwords"
                     )
                 })?;
                 Ok(Self::Quick { rounds, salt, key })
@@ -95,7 +99,7 @@ impl Form {
         }
     }
 
-    /// Whether it is the hash of this password. `memory` is what argon2 works in: it is made as large as it has to be.
+    /// Whether `password` matches this hash. `memory` is argon2's working buffer and grows as needed.
     pub(super) fn is_of(&self, password: &[u8], memory: &mut Vec<Block>) -> bool {
         match self {
             Self::Quick { rounds, salt, key } => {
@@ -111,7 +115,8 @@ impl Form {
     }
 }
 
-/// Fills `out`. Blocks beyond those of our own hashes are given back.
+/// Runs argon2 into `out`. A hash that needs more memory than [`COST`] gets a temporary buffer, so that `memory` stays
+/// small.
 fn work(
     argon2: &Argon2<'_>,
     password: &[u8],
@@ -133,7 +138,7 @@ fn salt() -> Result<Salt, String> {
     Salt::new(&salt).map_err(|error| error.to_string())
 }
 
-/// The hash of a password that we made.
+/// Hashes a generated password.
 pub(super) fn quick(password: &str) -> Result<String, String> {
     let (salt, mut key) = (salt()?, [0; KEY_BYTES]);
     pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, &salt, password.as_bytes(), &mut key);
@@ -141,7 +146,7 @@ pub(super) fn quick(password: &str) -> Result<String, String> {
     Ok(format!("${PBKDF2}$i={ROUNDS},l={KEY_BYTES}${}${key}", salt.to_salt_string()))
 }
 
-/// The hash of a password that somebody chose.
+/// Hashes a user-chosen password.
 pub(super) fn slow(password: &str, memory: &mut Vec<Block>) -> Result<String, String> {
     let text = |error: argon2::Error| error.to_string();
     let params = Params::new(COST.0, COST.1, COST.2, None).map_err(text)?;
@@ -158,7 +163,7 @@ mod tests {
     use super::*;
 
     fn is_of(hash: &str, password: &str) -> bool {
-        Form::parse(hash).expect("it may be checked").is_of(password.as_bytes(), &mut Vec::new())
+        Form::parse(hash).expect("the hash is valid").is_of(password.as_bytes(), &mut Vec::new())
     }
 
     #[test]
@@ -168,14 +173,14 @@ mod tests {
         assert!(quick.starts_with("$pbkdf2-sha256$i=1,l=32$") && slow.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"));
         for hash in [quick, slow] {
             let form = Form::parse(&hash).unwrap();
-            // The memory is as the one before left it.
+            // The buffer still holds the data of the previous check.
             assert!(form.is_of(b"secret", &mut memory) && !form.is_of(b"Secret", &mut memory), "{hash}");
             assert!(form.is_of(b"secret", &mut memory));
         }
         assert_eq!(memory.len(), 19_456);
     }
 
-    /// Made with Python's hashlib, with the argon2 of Debian, and by etcd.
+    /// The hashes come from Python's hashlib, Debian's argon2 and etcd.
     #[test]
     fn hashes_of_other_programs_are_read() {
         for hash in [PYTHONS, DEBIANS[0], DEBIANS[1], ETCDS] {
@@ -218,3 +223,5 @@ mod tests {
         "$argon2id$v=16$m=4096,t=3,p=2$c2FsdHNhbHRzYWx0$GGCf1z85jK25LIkgqeMXxw",
     ];
 }
+
+//~ Form>ParsedHash form>parsed Etcds>Bcrypt is_of>verify unlike>invalid work#3>run_argon2 PYTHONS>PYTHON_HASH ETCDS>ETCD_HASH DEBIANS>DEBIAN_HASHES both_forms_are_of_their_password_and_of_no_other>both_hashes_match_only_their_password what_is_no_hash_is_refused>malformed_hash_is_rejected

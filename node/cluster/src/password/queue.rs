@@ -1,28 +1,28 @@
-//! Who is next to have a password checked. Pure.
+//! A fair queue for password checks. It does no IO.
 //!
-//! A check of a chosen password takes a core for a while, and anybody may ask for one. So who was let in before from where he
-//! comes now is before all others, and the others have their turn by networks: whoever tries passwords by the hundred
-//! waits behind himself.
+//! Checking a user-chosen password is expensive, and anyone can trigger a check. Clients that have logged in from the
+//! same network before therefore go first.
+//! Networks are served round-robin, so a client that guesses passwords only delays its own network.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use autoradio_process::connection_limits::Block;
 
-/// Who waits at a time. With two checks at once of some 20 ms each, the last waits for ten seconds.
+/// Maximum queue length. With two threads and about 20 ms per check, the last entry waits ten seconds.
 const WAITING_MAX: usize = 1_024;
-/// While more than this wait, those of a network that has many of them are turned away: the others find room.
+/// Above this length, a network that already has `NETWORK_WAITING_MAX` entries is rejected, to leave room for other
+/// networks.
 const ROOM_FOR_ALL: usize = 512;
-/// What is many.
 const MANY: usize = 16;
 
-/// Those who wait, by networks, which have their turns one after the other.
+/// The entries of one priority, served round-robin by network.
 #[derive(Debug)]
 struct Lane<T> {
     networks: BTreeMap<Option<Block>, VecDeque<T>>,
     turns: VecDeque<Option<Block>>,
 }
 
-/// All who wait.
+/// All waiting checks. Known clients have priority over unknown ones.
 #[derive(Debug)]
 pub(super) struct Line<T> {
     known: Lane<T>,
@@ -69,10 +69,11 @@ impl<T> Lane<T> {
 }
 
 impl<T> Line<T> {
-    /// Puts somebody in, and says whether there was room.
+    /// Adds an entry. Returns false if there is no room for it.
     pub(super) fn push(&mut self, network: Option<Block>, known: bool, who: T) -> bool {
         let lane = if known { &mut self.known } else { &mut self.strangers };
-        // New passwords are nobody's network's, and where auth is disabled anybody may set some.
+        // Jobs that hash new passwords have no network. They are limited too, because anyone can set passwords while
+        // auth is disabled.
         let may_be_many = !known || network.is_none();
         if self.waiting >= WAITING_MAX || (may_be_many && self.waiting >= ROOM_FOR_ALL && lane.of(network) >= MANY) {
             return false;
@@ -86,7 +87,7 @@ impl<T> Line<T> {
         self.waiting == 0
     }
 
-    /// Takes out who is next.
+    /// Removes and returns the next entry.
     pub(super) fn next(&mut self) -> Option<T> {
         let next = self.known.next().or_else(|| self.strangers.next())?;
         self.waiting -= 1;
@@ -109,7 +110,7 @@ mod tests {
             assert!(line.push(at(1), false, (1, guess)));
         }
         assert!(line.push(at(2), false, (2, 0)) && line.push(at(3), false, (3, 0)));
-        assert!(line.push(at(1), true, (9, 0)), "from the same house, but known");
+        assert!(line.push(at(1), true, (9, 0)), "a known client on the same network");
         let order: Vec<_> = std::iter::from_fn(|| line.next()).collect();
         assert_eq!(order[..5], [(9, 0), (1, 0), (2, 0), (3, 0), (1, 1)]);
         assert_eq!((order.len(), line.waiting), (103, 0));
@@ -122,10 +123,10 @@ mod tests {
         let flood = (0..2_000).filter(|_| line.push(at(1), false, ())).count();
         assert_eq!(flood, ROOM_FOR_ALL);
         assert!((2..30).all(|last| (0..MANY).all(|_| line.push(at(last), false, ()))));
-        assert!(line.push(at(1), true, ()), "known ones, too");
+        assert!(line.push(at(1), true, ()), "a known client still has room");
     }
 
-    /// By port 2379 of a cluster without auth anybody could set passwords, and no source got in.
+    /// Without auth, anyone can set passwords through port 2379. That must not lock out sources.
     #[test]
     fn a_flood_of_new_passwords_leaves_room_for_who_logs_in() {
         let mut line = Line::default();
@@ -133,3 +134,5 @@ mod tests {
         assert!((0..100).all(|_| line.push(at(1), true, ())) && line.push(at(2), false, ()));
     }
 }
+
+//~ ROOM_FOR_ALL>CONGESTION_THRESHOLD MANY>NETWORK_WAITING_MAX Line>CheckQueue line>queue Lane>RoundRobin strangers>unknown who>item of>len_of may_be_many>is_limited who_was_let_in_before_is_before_all_and_guessers_wait_behind_themselves>known_clients_go_first_and_networks_alternate a_flood_finds_no_room_and_others_do>flood_leaves_room_for_other_networks a_flood_of_new_passwords_leaves_room_for_who_logs_in>flood_of_new_passwords_leaves_room_for_logins

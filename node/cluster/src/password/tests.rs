@@ -11,7 +11,7 @@ async fn the_hash_is_of_the_password_and_of_no_other() {
         assert_eq!(check(hash, &password, None).await, Ok(true));
         assert_eq!(check(hash, "another", None).await, Ok(false));
     }
-    assert_eq!(check("", "", None).await, Ok(false), "no hash is nobody's");
+    assert_eq!(check("", "", None).await, Ok(false), "an empty hash matches no password");
     assert!(super::hash("x".repeat(513)).await.is_err());
     assert_ne!(make().unwrap().0, password);
 }
@@ -20,15 +20,15 @@ async fn the_hash_is_of_the_password_and_of_no_other() {
 async fn only_those_that_we_made_get_a_hash_that_is_checked_at_once() {
     let ours = std::iter::repeat_with(|| make().unwrap().0).find(|password| is_ours(password)).unwrap();
     let slow = hash(ours.clone()).await.unwrap();
-    let renewed = renewed(&slow, &ours).expect("it looks like ours");
+    let renewed = renewed(&slow, &ours).expect("the password looks generated");
     assert!(is_quick(&renewed) && check(&renewed, &ours, None).await == Ok(true));
-    assert_eq!(super::renewed(&renewed, &ours), None, "it has one");
+    assert_eq!(super::renewed(&renewed, &ours), None, "the hash is already fast");
     for chosen in ["hunter2", "thisismypasswurdyeah", "AdamAdamAdam22AdamAd", &"aB2".repeat(7)[..20]] {
         assert_eq!(super::renewed(&slow, chosen), None, "{chosen}");
     }
 }
 
-/// Somebody with a mount's rights wrote a hash that kept a core busy for ever, and then nobody's source got in.
+/// A user with rights to one mount must not be able to block all logins by storing a very expensive hash.
 #[tokio::test]
 async fn a_hash_that_would_take_for_ever_is_not_checked() {
     let endless =
@@ -40,13 +40,13 @@ async fn a_hash_that_would_take_for_ever_is_not_checked() {
     assert_eq!(check(&hash, "secret", None).await, Ok(true));
 }
 
-/// Forty wrong passwords left 450 MB for good.
+/// With a buffer per runtime thread, forty wrong passwords would permanently use 450 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 8)]
 async fn wrong_passwords_leave_no_more_than_two_buffers() {
     let resident_kib = || {
-        let status = std::fs::read_to_string("/proc/self/status").expect("this is Linux");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("it is told");
-        line.trim().trim_end_matches(" kB").parse::<u64>().expect("it is a number")
+        let status = std::fs::read_to_string("/proc/self/status").expect("/proc is mounted");
+        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("VmRSS is listed");
+        line.trim().trim_end_matches(" kB").parse::<u64>().expect("VmRSS is a number")
     };
     let hash = hash("secret".into()).await.unwrap();
     let before = resident_kib();
@@ -69,3 +69,5 @@ fn the_alphabet_has_no_twins() {
     assert_eq!(seen.len(), ALPHABET.len());
     assert!(!b"0OolI1S5B8".iter().any(|twin| *twin != b'o' && ALPHABET.contains(twin)));
 }
+
+//~ ours>generated the_hash_is_of_the_password_and_of_no_other>hash_matches_only_its_password only_those_that_we_made_get_a_hash_that_is_checked_at_once>only_generated_passwords_get_a_fast_hash a_hash_that_would_take_for_ever_is_not_checked>too_expensive_hash_is_not_checked the_alphabet_has_no_twins>alphabet_has_no_duplicates_or_lookalikes

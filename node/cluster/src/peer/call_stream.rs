@@ -1,7 +1,7 @@
-//! A line to another node: urgent calls over one that stays open.
+//! Multiplexes latency-sensitive RPCs to another node over one long-lived stream.
 //!
-//! A call on its own costs each side a task or two, and three frames each way. While there is no line (it is being opened,
-//! it broke off, or the other side is of an earlier version) calls are made on their own.
+//! A unary RPC costs each side one or two tasks and three frames in each direction. Unary RPCs remain the fallback
+//! while the stream is opening or broken, or if the peer runs an earlier version.
 
 use std::{
     collections::HashMap,
@@ -25,18 +25,18 @@ use tracing_mutex::stdsync::Mutex;
 use super::Client;
 use crate::peer::wire;
 
-/// Calls that wait to be written; those beyond are made on their own.
+/// Maximum number of calls waiting to be written. Further calls fall back to unary RPCs.
 const QUEUE_MAX: usize = 256;
 
-/// How long the other side may take to open it on a LAN.
+/// Timeout for opening the stream on a LAN.
 pub(super) const OPEN_LIMIT: Duration = Duration::from_secs(2);
 
-/// First and longest wait before it is opened again.
+/// Minimum and maximum backoff before the stream is reopened.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
 
-const UNPOISONED: &str = "nothing panics while it holds it";
+const UNPOISONED: &str = "the lock is not poisoned";
 
-/// Where a line is, or will be; it is hung up when this is dropped.
+/// Holds the call stream to one node and opens it on demand. Dropping the slot closes the stream.
 pub(crate) struct Slot(Arc<Mutex<State>>);
 
 enum State {
@@ -56,14 +56,15 @@ impl Default for Slot {
 }
 
 impl Slot {
-    /// The line, if it is open; else it is opened for later calls, over the client and within the timeout that `opener` gives.
+    /// Returns the stream if it is open. Otherwise starts opening it for later calls, with the client and timeout from
+    /// `opener`.
     pub(crate) fn line(&self, opener: impl FnOnce() -> (Client, Duration)) -> Option<Line> {
         let mut state = self.0.lock().expect(UNPOISONED);
         match &mut *state {
             State::Open(line) => return Some(line.clone()),
             State::Closed { until, backoff } if *until <= Instant::now() => {
                 *state = State::Opening(std::mem::replace(backoff, fresh()));
-                // Ends with the call, which ends with the slot or the connection.
+                // The task ends with the RPC, which ends when the slot is dropped or the connection closes.
                 tokio::spawn(run(opener(), Arc::downgrade(&self.0)));
             }
             State::Closed { .. } | State::Opening(_) => {}
@@ -76,7 +77,7 @@ fn open(slot: &Mutex<State>, line: Line) {
     *slot.lock().expect(UNPOISONED) = State::Open(line);
 }
 
-/// It is opened again after a while, which grows where it could not be opened.
+/// Marks the stream as closed. The delay before reopening grows with each failed attempt.
 fn close(slot: &Mutex<State>) {
     let mut state = slot.lock().expect(UNPOISONED);
     let mut backoff = match std::mem::replace(&mut *state, State::Opening(fresh())) {
@@ -86,7 +87,7 @@ fn close(slot: &Mutex<State>) {
     *state = State::Closed { until: Instant::now() + backoff.step(), backoff };
 }
 
-/// Closes the line when its task ends, also where that panics: it would be taken for one that is being opened for ever.
+/// Closes the stream when its task ends, even by a panic. Otherwise the slot could stay in `Opening` for ever.
 struct Running {
     slot: std::sync::Weak<Mutex<State>>,
     asked: Arc<Asked>,
@@ -101,7 +102,7 @@ impl Drop for Running {
     }
 }
 
-/// Opens the line, and hands on answers until it ends.
+/// Opens the stream and dispatches responses until it ends.
 async fn run((mut client, limit): (Client, Duration), slot: std::sync::Weak<Mutex<State>>) {
     let asked = Arc::<Asked>::default();
     let _running = Running { slot: slot.clone(), asked: asked.clone() };
@@ -109,7 +110,7 @@ async fn run((mut client, limit): (Client, Duration), slot: std::sync::Weak<Mute
     let opened = timeout(limit, client.calls(ReceiverStream::new(calls))).await;
     if let Ok(Ok(opened)) = opened {
         let mut answers = opened.into_inner();
-        // The slot alone holds the way to the queue: without it the call ends.
+        // The slot owns the queue's sender, so dropping the slot ends the RPC.
         match slot.upgrade() {
             Some(slot) => open(&slot, Line { queue, asked: asked.clone() }),
             None => return,
@@ -120,7 +121,7 @@ async fn run((mut client, limit): (Client, Duration), slot: std::sync::Weak<Mute
     }
 }
 
-/// An open line. Cheap to clone.
+/// An open call stream. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Line {
     queue: mpsc::Sender<Call>,
@@ -128,20 +129,20 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Calls; what is to be called is given back where the line does not take it.
+    /// Queues a request. Returns it as the error if the stream is full or closed.
     pub(crate) fn call(&self, what: call::What) -> Result<Pending, call::What> {
         let Some((number, answer)) = self.asked.ask() else { return Err(what) };
         let pending = Pending { number, answer, asked: self.asked.clone() };
         match self.queue.try_send(Call { number, what: Some(what) }) {
             Ok(()) => Ok(pending),
             Err(mpsc::error::TrySendError::Full(call) | mpsc::error::TrySendError::Closed(call)) => {
-                Err(call.what.expect("it was put in"))
+                Err(call.what.expect("the request was set above"))
             }
         }
     }
 }
 
-/// A call that was made; it is forgotten when this is dropped.
+/// A call in flight. Dropping it discards the response.
 pub(crate) struct Pending {
     number: u64,
     answer: oneshot::Receiver<answer::What>,
@@ -149,15 +150,15 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
-    /// Waits for the answer.
+    /// Waits for the response.
     ///
     /// # Errors
-    /// The other side's, or `Unavailable` where the line broke off: whether the call arrived is not known then.
+    /// The peer's error, or `Unavailable` if the stream broke. In that case the request may or may not have arrived.
     pub(crate) async fn answer(mut self) -> Result<answer::What, Status> {
         match (&mut self.answer).await {
             Ok(answer::What::Refused(refused)) => Err(wire::from_refused(refused)),
             Ok(what) => Ok(what),
-            Err(_) => Err(Status::unavailable("the line to the node broke off")),
+            Err(_) => Err(Status::unavailable("the call stream to the node was interrupted")),
         }
     }
 }
@@ -168,7 +169,7 @@ impl Drop for Pending {
     }
 }
 
-/// Who waits for an answer, by the call's number; `None` after the line broke off.
+/// The callers that wait for a response, by call number. `waiting` is `None` once the stream has ended.
 struct Asked {
     next: AtomicU64,
     waiting: Mutex<Option<HashMap<u64, oneshot::Sender<answer::What>>>>,
@@ -196,7 +197,7 @@ impl Asked {
         drop(self.take(number));
     }
 
-    /// Hands an answer on. Nobody waits any more for one that came too late.
+    /// Delivers a response, or discards it if the caller has stopped waiting.
     fn answer(&self, answer: Answer) {
         if let (Some(waiter), Some(what)) = (self.take(answer.number), answer.what) {
             let _late = waiter.send(what);
@@ -205,7 +206,7 @@ impl Asked {
 
     fn hang_up(&self) {
         let waited = self.waiting.lock().expect(UNPOISONED).take();
-        // Who waited is told by this, and not while the lock is held.
+        // Dropping the senders wakes the callers, so do it after the lock is released.
         drop(waited);
     }
 }
@@ -249,7 +250,7 @@ mod tests {
         let (line, calls) = line();
         let pending: Vec<_> = (0..2).map(|_| line.call(what("x")).ok().unwrap()).collect();
         assert_eq!(line.call(what("full")).err(), Some(what("full")));
-        assert_eq!(line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(2), "nobody waits in vain");
+        assert_eq!(line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(2), "the rejected call is not registered");
         line.asked.hang_up();
         drop(calls);
         for pending in pending {
@@ -267,3 +268,5 @@ mod tests {
         assert_eq!(line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(0));
     }
 }
+
+//~ OPEN_LIMIT>OPEN_TIMEOUT Line>CallStream line>stream Slot>CallStreamSlot Running>CloseGuard _running>_guard Asked>InFlightCalls asked>in_flight ask>register hang_up>fail_all Pending>PendingCall fresh>new_backoff answer#8>response answer#15>deliver what#0>request what#10>raft_request each_gets_its_own_answer_in_whatever_order_they_come>responses_are_matched_out_of_order what_a_line_does_not_take_is_given_back_and_what_it_took_may_have_arrived>rejected_call_is_returned_and_queued_call_may_have_arrived who_gives_up_is_forgotten>dropped_call_is_unregistered

@@ -1,4 +1,4 @@
-//! How a connection to another node is made. The only place: TLS and what a node shows for itself enter here.
+//! Opens connections to other nodes. Every outgoing peer connection gets its TLS configuration and certificate here.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -23,7 +23,7 @@ use crate::{
     trust::{Keyring, PeerName, Wire, explain},
 };
 
-/// The largest message in either direction: a snapshot's piece (3 MiB) or a batch of frames, with room.
+/// The largest message in either direction. It fits a snapshot chunk (3 MiB) or a batch of frames, with room to spare.
 pub const MESSAGE_MAX_BYTES: usize = 8 << 20;
 
 /// The timeout of the TCP handshake on a LAN, and with a peer whose round trip is not known yet.
@@ -32,21 +32,21 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout of the TLS handshake on a LAN. It takes a millisecond of CPU time on either side, and longer on busy machines.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What one stream may have in flight: two seconds of the richest audio.
+/// HTTP/2 flow control window per stream: two seconds of audio at the highest bitrate.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
-/// What all streams of a connection may have in flight together.
+/// HTTP/2 flow control window per connection.
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
-/// An endpoint without TLS, for who is at a URL and whoever that may be.
+/// A plaintext endpoint for `url`. The server's identity is not verified.
 ///
 /// # Errors
-/// What is wrong with the URL.
+/// Fails if the URL is invalid.
 pub fn endpoint(url: &str) -> Result<Endpoint, String> {
     Ok(url.parse::<PeerUrl>()?.endpoint().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
 }
 
-/// Where a node is reached: a peer URL (`https://host:2380`, or `http://` in a plain cluster) that was checked.
+/// A validated peer URL: `https://host:2380`, or `http://` in a cluster without TLS.
 #[derive(Clone, Debug)]
 pub struct PeerUrl {
     uri: Uri,
@@ -66,7 +66,7 @@ impl std::str::FromStr for PeerUrl {
         };
         let host = uri.host().filter(|host| !host.is_empty()).ok_or("it names no host")?.to_owned();
         let port = uri.port_u16().unwrap_or(2380);
-        // The HTTP library is told of no TLS: it is spoken below it.
+        // tonic always gets an `http` URI, because the connector adds TLS beneath it.
         let uri = Uri::builder().scheme("http").authority(format!("{host}:{port}")).path_and_query("/").build();
         let uri = uri.map_err(|e| format!("{e}"))?;
         Ok(Self { uri, host: Host::new(host.trim_matches(['[', ']']), port), tls })
@@ -74,7 +74,7 @@ impl std::str::FromStr for PeerUrl {
 }
 
 impl PeerUrl {
-    /// Whether it is reached by TLS.
+    /// Whether the scheme is `https`.
     #[must_use]
     pub fn tls(&self) -> bool {
         self.tls
@@ -97,10 +97,10 @@ impl PeerUrl {
         Ok(stream)
     }
 
-    /// Connects by TLS.
+    /// Opens a TLS connection.
     ///
     /// # Errors
-    /// The system's, or the handshake's: see [`crate::trust::explain`].
+    /// A connection or handshake error; see [`crate::trust::explain`].
     pub(crate) async fn connect_tls(&self, config: Arc<ClientConfig>) -> io::Result<TlsStream<TcpStream>> {
         self.connect_tls_metered(config, &LinkMeter::default()).await
     }
@@ -111,16 +111,16 @@ impl PeerUrl {
         meter: &LinkMeter,
     ) -> io::Result<TlsStream<TcpStream>> {
         let stream = self.tcp(meter).await?;
-        // Not looked at: a node is known by its id, wherever it is.
-        let name = ServerName::try_from("peer.invalid").expect("this is a name");
+        // The verifier ignores the server name. It identifies a node by its id, at any address.
+        let name = ServerName::try_from("peer.invalid").expect("the constant is a valid DNS name");
         let limit = link::timeout(HANDSHAKE_TIMEOUT, meter.round_trip(), LOSSY_ROUND_TRIPS);
         timeout(limit, TlsConnector::from(config).connect(name, stream)).await?
     }
 
-    /// A channel over a connection that was made; it makes no other.
+    /// A channel over an established connection. It does not reconnect.
     ///
     /// # Errors
-    /// The HTTP library's.
+    /// Fails if the HTTP/2 handshake fails.
     pub(crate) async fn over(&self, stream: TlsStream<TcpStream>) -> Result<Channel, tonic::transport::Error> {
         let mut stream = Some(Stream::Tls(Box::new(stream.into())));
         let connector = tower::service_fn(move |_: Uri| {
@@ -130,20 +130,20 @@ impl PeerUrl {
         self.endpoint().connect_with_connector(connector).await
     }
 
-    /// A channel without TLS, for a node whose id is not known yet; made at the first call.
+    /// A plaintext channel to a node whose id is not known yet. It connects at the first request.
     #[must_use]
     pub fn plain(&self) -> Channel {
         self.endpoint().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true).connect_lazy()
     }
 
-    /// A channel to the node that is meant; made at the first call, and anew when it was lost. Why that fails is noted at the
-    /// node's door.
+    /// A channel to the node `expected`. It connects at the first request, reconnects as needed, and records connection
+    /// errors in `reachability`.
     #[must_use]
     pub fn channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
         self.to(KeepAlive::USUAL, keyring, meant, doors)
     }
 
-    /// The same for urgent calls.
+    /// Like [`Self::channel`], with the shorter keep-alive of control connections.
     pub(crate) fn urgent_channel(&self, keyring: &Keyring, meant: PeerName, doors: &Reachability) -> Channel {
         self.to(KeepAlive::CONTROL, keyring, meant, doors)
     }
@@ -173,7 +173,7 @@ impl PeerUrl {
                 Ok(Stream::Tls(Box::new(stream.into())))
             }
             None if keyring.wire() == Wire::Tls => {
-                Err(io::Error::other("its peer URL begins with http://, and this cluster speaks TLS only"))
+                Err(io::Error::other("the node's peer URL begins with http://, but this cluster requires TLS"))
             }
             None => Ok(Stream::Plain(self.tcp(meter).await?)),
         }
@@ -196,3 +196,5 @@ mod tests {
         }
     }
 }
+
+//~ meant>expected doors>reachability urgent_channel>control_channel to>lazy_channel over>channel_over only_urls_that_name_a_host_by_http_are_taken>peer_url_needs_http_scheme_and_host

@@ -1,10 +1,12 @@
-//! Notices a data folder that was copied: two processes with one node's id, alive at the same time.
+//! Detects a copied data folder, that is, two processes that run with the same node id at the same time.
 //!
-//! Each process has a random instance number. A second number alone says little: the node was started anew, and what
-//! its first process sent may come late. So each answer carries a count of the reports that came before, and each report
-//! the last count that came back. A count that was made after the first report of another instance, and comes back, was
-//! read while that instance was known; a process that ended before the other began never sends such a one. Both have to
-//! have done so: no delay, restart or doubled connection can look like it.
+//! Each process has a random instance number. A second number alone proves nothing: the node may have restarted, and
+//! reports from the old process may arrive late.
+//! So each response carries a counter of the reports received, and each report echoes the last counter that its sender
+//! saw.
+//! An instance that echoes a counter issued after another instance's first report was alive after that other instance
+//! started.
+//! A copy is reported only if this holds in both directions, which no delay, restart or duplicate connection can cause.
 
 use std::{
     collections::BTreeMap,
@@ -13,10 +15,10 @@ use std::{
 
 use autoradio_machine::NodeId;
 
-/// Instances of a node that are remembered; the oldest is forgotten first.
+/// Maximum number of instances tracked per node. The oldest is evicted first.
 const INSTANCES_MAX: usize = 4;
 
-/// Who reported. Cheap to clone, all clones are one.
+/// Tracks the instances that have reported for each node. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CopiedFolders {
     inner: Arc<Mutex<Inner>>,
@@ -31,16 +33,16 @@ struct Inner {
 #[derive(Debug)]
 struct Seen {
     instance: u64,
-    /// The count when it was first heard.
+    /// The counter at the instance's first report.
     first: u64,
-    /// The greatest count that it sent back.
+    /// The highest counter that the instance has echoed.
     echo: u64,
 }
 
 impl CopiedFolders {
-    /// Takes a report in: the count to answer with, and whether another instance of the node lives, too.
+    /// Records a report. Returns the counter for the response, and whether another instance of the node is also alive.
     pub(crate) fn note(&self, node: NodeId, instance: u64, echo: u64) -> (u64, bool) {
-        let mut inner = self.inner.lock().expect("nothing panics while it holds it");
+        let mut inner = self.inner.lock().expect("the lock is not poisoned");
         inner.count += 1;
         let count = inner.count;
         let seen = inner.nodes.entry(node).or_default();
@@ -53,14 +55,14 @@ impl CopiedFolders {
                 seen.push(Seen { instance, first: count, echo });
             }
         }
-        let me = seen.iter().find(|seen| seen.instance == instance).expect("it was put in above");
+        let me = seen.iter().find(|seen| seen.instance == instance).expect("the instance was inserted above");
         let lives_too = |other: &&Seen| other.instance != instance && me.echo >= other.first && other.echo >= me.first;
         (count, seen.iter().any(|other| lives_too(&other)))
     }
 
-    /// Forgets nodes that are no members any more.
+    /// Forgets nodes that are no longer members.
     pub(crate) fn retain(&self, keep: impl Fn(NodeId) -> bool) {
-        self.inner.lock().expect("nothing panics while it holds it").nodes.retain(|node, _| keep(*node));
+        self.inner.lock().expect("the lock is not poisoned").nodes.retain(|node, _| keep(*node));
     }
 }
 
@@ -70,7 +72,7 @@ mod tests {
 
     const NODE: NodeId = 7;
 
-    /// A process that reports, and hears what is answered.
+    /// A simulated process that sends reports and echoes the responses.
     struct Process {
         instance: u64,
         echo: u64,
@@ -108,7 +110,7 @@ mod tests {
         let mut after = Process::new(2);
         for _ in 0..5 {
             assert!(!after.report(&twins));
-            // What the first one sent before it ended: it had heard nothing that came later.
+            // A late report from the old process, which echoes only counters from before it exited.
             assert!(!twins.note(NODE, 1, echo).1);
         }
     }
@@ -116,7 +118,7 @@ mod tests {
     #[test]
     fn reports_of_a_process_that_ended_unheard_are_none() {
         let twins = CopiedFolders::default();
-        // Both came while nobody read; the first one's are read first.
+        // Reports from both processes were queued. The old process's report is read first.
         assert!(!twins.note(NODE, 1, 0).1);
         let mut after = Process::new(2);
         (0..5).for_each(|_| assert!(!after.report(&twins)));
@@ -137,3 +139,5 @@ mod tests {
         assert_eq!(twins.inner.lock().unwrap().nodes.len(), 1);
     }
 }
+
+//~ CopiedFolders>CopyDetector Seen>Instance note>record twins>detector lives_too>is_concurrent two_that_live_at_the_same_time_are_found_in_three_rounds>concurrent_instances_are_detected_in_three_rounds a_restart_is_none_however_late_the_first_ones_reports_come>restart_with_late_reports_is_not_a_copy reports_of_a_process_that_ended_unheard_are_none>queued_reports_of_an_exited_process_are_not_a_copy doubled_connections_and_other_nodes_are_none_and_memory_is_bounded>duplicate_connections_are_not_a_copy_and_memory_is_bounded

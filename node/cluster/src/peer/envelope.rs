@@ -1,5 +1,6 @@
-//! Who calls whom, in which cluster: on every call between nodes, and refused where it does not fit
-//! (ARCHITECTURE §5.8). An address that was given to another node must never be taken for the node it was.
+//! Adds the cluster id, target id and sender id to every RPC between nodes, and rejects mismatches: invariant 8
+//! (`docs/architecture.md`).
+//! A node that takes over an address must never be mistaken for the address's previous owner.
 
 use autoradio_machine::{ClusterId, NodeId};
 use autoradio_store::Identity;
@@ -9,7 +10,7 @@ use super::{Caller, stream::Met};
 use crate::trust::PeerName;
 
 const CLUSTER: &str = "autoradio-cluster";
-/// etcd's words for a call from another cluster; how such a refusal begins.
+/// etcd's wording, and the prefix of the error for a request from another cluster.
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";
@@ -19,7 +20,7 @@ const FROM: &str = "autoradio-from";
 /// uses only this one, so it exchanges no entries with a peer that still runs that release.
 const SENDER: &str = "autoradio-sender";
 
-/// Puts cluster id, target id and own id on every call.
+/// Client interceptor that adds the cluster id, target id and sender id to every request.
 #[derive(Clone, Debug)]
 pub struct Envelope {
     cluster: AsciiMetadataValue,
@@ -62,11 +63,11 @@ impl Interceptor for Envelope {
     }
 }
 
-/// Who called, in a request's extensions; the envelope was checked.
+/// Request extension with the id of the calling node. It is present only after the envelope has been checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallFrom(pub NodeId);
 
-/// Lets only calls of this cluster to this node in.
+/// Server interceptor that accepts only requests from this cluster that are addressed to this node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CheckEnvelope {
     pub(crate) cluster_id: ClusterId,
@@ -80,12 +81,12 @@ impl Interceptor for CheckEnvelope {
             let value = request.metadata().get(name).and_then(|value| value.to_str().ok());
             value.and_then(|text| u64::from_str_radix(text, 16).ok())
         };
-        let missing = || Status::failed_precondition("a call between nodes must say cluster, target and sender");
+        let missing = || Status::failed_precondition("a request between nodes must name its cluster, target and sender");
         let (cluster, target) = (read(CLUSTER).ok_or_else(missing)?, read(TARGET).ok_or_else(missing)?);
         let from = read(SENDER).or(read(FROM)).ok_or_else(missing)?;
         if cluster != self.cluster_id {
             let (own, mismatch) = (self.cluster_id, CLUSTER_ID_MISMATCH);
-            let text = format!("{mismatch}: this node is of cluster {own:x}, the call is for cluster {cluster:x}");
+            let text = format!("{mismatch}: this node belongs to cluster {own:x}, the call is for cluster {cluster:x}");
             return Err(Status::failed_precondition(text));
         }
         if target != self.node_id {
@@ -104,20 +105,20 @@ impl Interceptor for CheckEnvelope {
     }
 }
 
-/// Whether the certificate says what the call does. Connections without TLS are let in by `accept`, or not.
+/// Checks that the certificate matches the claimed sender. `accept` decides whether plaintext connections are allowed.
 fn check_caller(caller: Option<Caller>, says: PeerName) -> Result<(), Status> {
-    let caller = caller.ok_or_else(|| Status::internal("the connection was not looked at"))?;
+    let caller = caller.ok_or_else(|| Status::internal("the request has no connection information"))?;
     match caller.tls.map(|tls| tls.name) {
         None => Ok(()),
         Some(Some(name)) if name == says => Ok(()),
         Some(Some(name)) => {
-            tracing::warn!(from = %caller.addr.ip(), "a call that says it is from {says} has the certificate of {name}");
-            let text = format!("the certificate is of {name}, the call says that it is from {says}");
+            tracing::warn!(from = %caller.addr.ip(), "rejected a request that claims to be from {says} but has the certificate of {name}");
+            let text = format!("the request claims to be from {says}, but the certificate belongs to {name}");
             Err(Status::permission_denied(text))
         }
         Some(None) => Err(Status::unauthenticated(
-            "calls between nodes need a node's certificate; without one a node \
-             can ask to join, and no more",
+            "requests between nodes need a node certificate; without one, a node \
+            can only ask to join",
         )),
     }
 }
@@ -181,3 +182,5 @@ mod tests {
         assert_eq!(code(None), tonic::Code::Internal);
     }
 }
+
+//~ says>claimed guest#0>permit with_tls_the_certificate_must_be_of_the_node_that_the_call_says>certificate_must_match_the_claimed_sender

@@ -7,7 +7,7 @@ use autoradio_policy::link::{Estimator, Link};
 use tokio::time::Instant;
 use tracing_mutex::stdsync::Mutex;
 
-const UNPOISONED: &str = "nothing panics while it holds a link's measurements";
+const UNPOISONED: &str = "the link meter lock is not poisoned";
 
 /// A report up to this size leaves in one flight of packets. A larger one may take several round trips on a lossy link.
 const TIMED_BYTES_MAX: usize = 4 << 10;
@@ -26,11 +26,11 @@ struct State {
     timed: Option<TimedReport>,
 }
 
-/// One report is timed at a time, so that a stall yields one long sample and not one for each report that waited.
+/// Only one report is timed at a time, so that a stall yields one long sample instead of one per delayed report.
 #[derive(Debug)]
 struct TimedReport {
     sent_at: Instant,
-    /// Responses that arrive before its own.
+    /// Number of responses that will arrive before the response to this report.
     ahead: u64,
     is_large: bool,
 }

@@ -1,4 +1,4 @@
-//! What each node said of itself last, and when it came, by this node's monotonic clock.
+//! The latest load report of each node, with its arrival time on this node's monotonic clock.
 
 use std::{
     collections::BTreeMap,
@@ -32,14 +32,13 @@ struct Inner {
     twins: CopiedFolders,
 }
 
-/// What is known of a node.
 #[derive(Debug)]
 struct Entry {
-    /// When anything was first heard of it.
+    /// When the first report or response from the node arrived.
     first: Instant,
-    /// Its last report, and when it came.
+    /// The node's latest report and its arrival time.
     report: Option<(Instant, Arc<Load>)>,
-    /// When it last told whom it does not reach, in a report or an answer.
+    /// When a report or response last updated `unreached`.
     told: Instant,
     unreached: Arc<BTreeMap<NodeId, Unreached>>,
 }
@@ -50,7 +49,7 @@ impl Entry {
         Self { first: now, report: None, told: now, unreached: Arc::default() }
     }
 
-    /// Takes in whom it does not reach; whether that is news.
+    /// Records which peers the node cannot reach. Returns whether that set has changed.
     fn tell(&mut self, unreached: &BTreeMap<NodeId, Unreached>) -> bool {
         self.told = Instant::now();
         let is_news = !self.unreached.keys().eq(unreached.keys());
@@ -66,14 +65,14 @@ fn age_ms(at: Instant) -> u64 {
 }
 
 impl Loads {
-    /// An empty table of the node `me`.
+    /// An empty table for the node `me`.
     #[must_use]
     pub fn new(me: NodeId) -> Self {
         let changes = watch::Sender::new(0);
         Self { inner: Arc::new(Inner { me, table: Mutex::default(), changes, twins: CopiedFolders::default() }) }
     }
 
-    /// Takes in a report that came now.
+    /// Records a report that has just arrived.
     pub fn put(&self, node: NodeId, load: Arc<Load>) {
         let is_news = {
             let mut table = self.lock();
@@ -86,7 +85,7 @@ impl Loads {
         self.tell_change(is_news);
     }
 
-    /// Takes in an answer that came now, with whom the node does not reach.
+    /// Records a response that has just arrived, which lists the peers that `node` cannot reach.
     pub(crate) fn answered(&self, node: NodeId, unreached: &BTreeMap<NodeId, Unreached>) {
         let is_news = self.lock().entry(node).or_insert_with(Entry::new).tell(unreached);
         self.tell_change(is_news);
@@ -109,7 +108,7 @@ impl Loads {
         self.lock().iter().filter_map(heard).collect()
     }
 
-    /// Whom each node does not reach, as it told last.
+    /// The peers that each node last reported as unreachable.
     #[must_use]
     pub fn told(&self) -> BTreeMap<NodeId, Told> {
         let told = |(&node, entry): (&NodeId, &Entry)| {
@@ -119,7 +118,7 @@ impl Loads {
         self.lock().iter().map(told).collect()
     }
 
-    /// Forgets nodes that are no members any more.
+    /// Forgets nodes that are no longer members.
     pub fn retain(&self, keep: impl Fn(NodeId) -> bool) {
         self.inner.twins.retain(&keep);
         self.lock().retain(|&node, _| keep(node));
@@ -129,14 +128,14 @@ impl Loads {
         &self.inner.twins
     }
 
-    /// Changes with each report that has news: what others act on, and not the counts that change all the time.
+    /// Notifies of significant changes in a report. Counters that change all the time do not trigger it.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.inner.changes.subscribe()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Entry>> {
-        self.inner.table.lock().expect("nothing panics while it holds the loads")
+        self.inner.table.lock().expect("the load table lock is not poisoned")
     }
 }
 
@@ -150,19 +149,21 @@ mod tests {
         let mut changes = loads.watch();
         let mut put = |load: Load| {
             loads.put(2, Arc::new(load));
-            let is_news = changes.has_changed().expect("it is open");
+            let is_news = changes.has_changed().expect("the sender is alive");
             changes.mark_unchanged();
             is_news
         };
-        assert!(put(Load::default()), "it was not known");
+        assert!(put(Load::default()), "the first report of a node is a change");
         assert!(!put(Load { listeners: 7, ..Load::default() }));
         assert!(put(Load { ready: true, ..Load::default() }));
         let unreached = BTreeMap::from([(1, Unreached::default())]);
         loads.answered(3, &unreached);
-        assert!(changes.has_changed().expect("it is open"));
-        assert!(!loads.heard().contains_key(&3), "it has not reported");
+        assert!(changes.has_changed().expect("the sender is alive"));
+        assert!(!loads.heard().contains_key(&3), "node 3 has sent no report");
         assert_eq!(*loads.told()[&3].unreached, unreached);
         loads.retain(|node| node == 2);
         assert_eq!(loads.told().len(), 1);
     }
 }
+
+//~ twins>copy_detector told#0>unreached_updated told#3>unreached_changed told#5>reachability_reports told#6>to_report tell>set_unreached tell_change>notify_if answered>record_response heard#0>reports heard#1>to_report silence>report_timeout only_news_wake_and_answers_tell_of_who_does_not_call>only_significant_changes_notify_and_responses_update_reachability

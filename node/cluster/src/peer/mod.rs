@@ -1,4 +1,4 @@
-//! Connections to the other nodes ([`Peers`]), what is written on them, and the loads that travel on them.
+//! Connections to the other nodes ([`Peers`]), their wire formats, and the table of load reports ([`Loads`]).
 
 mod call_stream;
 pub(crate) mod connect;

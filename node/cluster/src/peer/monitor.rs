@@ -35,7 +35,7 @@ impl KeepAlive {
     /// For all but control connections.
     pub(crate) const USUAL: Self = Self { interval: Duration::from_secs(5), timeout: Duration::from_secs(5) };
 
-    /// For control connections. After an outage TCP retransmits ever more seldom, and a new connection is faster.
+    /// For control connections. After an outage, reconnecting is faster than waiting for TCP's retransmission backoff.
     pub(crate) const CONTROL: Self = Self { interval: Duration::from_secs(1), timeout: Duration::from_secs(2) };
 
     /// The timeout to give the HTTP/2 library on a monitored connection: that of the most distant peer.
@@ -57,10 +57,10 @@ pub(crate) struct Monitor {
     keep_alive: KeepAlive,
     round_trip: Duration,
     next_sample: Instant,
-    /// Packets sent and lost that the meter already has.
+    /// The counts of sent and lost packets that have already been passed to the meter.
     counted: (u32, u32),
     last_read: Instant,
-    /// Runs from the first write after `keep_alive.interval` without a read, which is the ping at the latest.
+    /// Starts at the first write after `keep_alive.interval` without a read. At the latest, that write is the ping.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
@@ -152,9 +152,11 @@ mod tests {
     #[tokio::test]
     async fn a_distant_peer_has_longer_to_respond() {
         let (mut connection, mut peer) = pinged(link::ROUND_TRIP_MAX).await;
-        assert!(timeout(LAN_TIMEOUT * 5, connection.read_u8()).await.is_err(), "it still waits");
+        assert!(timeout(LAN_TIMEOUT * 5, connection.read_u8()).await.is_err(), "the read is still pending");
         peer.write_u8(7).await.unwrap();
         assert_eq!(connection.read_u8().await.unwrap(), 7);
         assert!(connection.monitor.deadline.is_none());
     }
 }
+
+//~ USUAL>DEFAULT SAMPLE_EVERY>SAMPLE_INTERVAL

@@ -1,8 +1,8 @@
-//! Where a node's host name leads: one look-up at a time, and what was found last is remembered.
+//! Resolves a node's host name with one lookup at a time, and caches the last result.
 //!
-//! The system's resolver keeps a thread while it waits, which is many seconds where no name server answers, and a node that
-//! is away is called several times a second: all threads that may wait for disks and passwords would be taken by it. And a
-//! node whose name cannot be looked up now is most likely where it was.
+//! The system resolver blocks a thread, for many seconds if no name server responds. An unreachable node is retried
+//! several times a second, so unlimited lookups would exhaust the blocking thread pool.
+//! If a lookup fails, the cached address is most likely still correct.
 
 use std::{
     io,
@@ -13,10 +13,10 @@ use std::{
 
 use tokio::{net::TcpStream, sync::Semaphore, time::timeout};
 
-/// How long a look-up may take where it is known where the host was: name servers nearby take some milliseconds.
+/// How long to wait for a lookup before using the cached addresses. A nearby name server takes a few milliseconds.
 const FRESH_LIMIT: Duration = Duration::from_millis(300);
 
-/// A host and a port of it. Clones are one.
+/// A host name and port. Clones share the cached addresses.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     inner: Arc<Inner>,
@@ -44,7 +44,7 @@ impl Host {
         TcpStream::connect(&addresses[..]).await
     }
 
-    /// Where the host is, or was.
+    /// Resolves the host, and falls back to the cached addresses if the lookup is slow or fails.
     async fn addresses<I: Iterator<Item = SocketAddr>>(
         &self,
         look_up: impl FnOnce(&Inner) -> io::Result<I> + Send + 'static,
@@ -62,7 +62,7 @@ impl Host {
             }
         };
         let inner = self.inner.clone();
-        // It goes on where nobody waits for it any more, and has the turn until it ends.
+        // The lookup outlives a caller that stops waiting, and holds the permit until it finishes.
         let looked_up = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let found: Vec<_> = look_up(&inner)?.collect();
@@ -86,7 +86,7 @@ impl Host {
     }
 }
 
-const UNPOISONED: &str = "nothing panics while it holds the addresses";
+const UNPOISONED: &str = "the address cache lock is not poisoned";
 
 #[cfg(test)]
 mod tests {
@@ -103,8 +103,7 @@ mod tests {
         ([192, 0, 2, last], 2380).into()
     }
 
-    /// With no name server in reach, each call of a node that was away took another thread, until none was left for the
-    /// passwords of sources.
+    /// Without a reachable name server, retries to an unreachable node must not exhaust the blocking thread pool.
     #[tokio::test]
     async fn a_resolver_that_hangs_has_one_thread_and_the_host_is_where_it_was() {
         let host = Host::new("host2", 2380);
@@ -125,14 +124,14 @@ mod tests {
             };
             assert_eq!(host.addresses(another).await.unwrap(), [at(2)]);
         }
-        assert_eq!(others.load(Relaxed), 0, "one at a time");
+        assert_eq!(others.load(Relaxed), 0, "only one lookup runs at a time");
         release.send(()).unwrap();
         let next = async {
             while host.known() == [at(2)] {
                 tokio::task::yield_now().await;
             }
         };
-        timeout(LIMIT, next).await.expect("what it finds late is remembered");
+        timeout(LIMIT, next).await.expect("a late result is cached");
         assert_eq!(host.known(), [at(3)]);
         let fails = |_: &Inner| Err::<std::vec::IntoIter<SocketAddr>, _>(io::ErrorKind::TimedOut.into());
         assert_eq!(host.addresses(fails).await.unwrap(), [at(3)]);
@@ -148,3 +147,5 @@ mod tests {
         Host::new("127.0.0.1", port).connect().await.unwrap();
     }
 }
+
+//~ FRESH_LIMIT>LOOKUP_TIMEOUT LIMIT>TIMEOUT known>cached turn#0>lookup_permits turn#1>lookup_permits turn#3>permit turn#5>permit turn#7>permit _turn>_permit a_resolver_that_hangs_has_one_thread_and_the_host_is_where_it_was>hanging_resolver_uses_one_thread_and_cached_addresses a_host_that_was_never_found_is_an_error_and_an_address_is_itself>unknown_host_fails_and_ip_address_needs_no_lookup

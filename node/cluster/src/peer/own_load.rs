@@ -1,4 +1,4 @@
-//! This node's load as it is sent: what is the same for all who get it is made once.
+//! This node's load report, serialized once and shared by all recipients.
 
 use std::sync::{Arc, OnceLock};
 
@@ -6,25 +6,26 @@ use autoradio_policy::{Load, load_change::LoadChange};
 use bytes::Bytes;
 use serde::Serialize;
 
-/// A load, and what changed since the one before.
+/// A load report, both complete and as a delta against the previous one.
 #[derive(Debug, Default)]
 pub struct OwnLoad {
     load: Arc<Load>,
-    /// For those who got the one before, by its number.
+    /// The previous report's sequence number, and the delta against that report.
     change: Option<(u64, Bytes)>,
-    /// For the others; made for the first of them.
+    /// The complete report, serialized on first use.
     whole: OnceLock<Bytes>,
 }
 
 impl OwnLoad {
-    /// What is sent of a load, after this one was.
+    /// Builds the report that follows this one.
     #[must_use]
     pub fn then(&self, load: Arc<Load>) -> Self {
         let change = json(&LoadChange::between(&self.load, &load));
         Self { load, change: Some((self.load.sequence, change)), whole: OnceLock::new() }
     }
 
-    /// What is sent to who got the load of number `last` before, if any; with that number, where it is needed to read it.
+    /// The payload for a peer whose latest report is `last`. Returns a delta with its base sequence number if possible,
+    /// and the complete report otherwise.
     pub(crate) fn after(&self, last: Option<u64>) -> (Bytes, Option<u64>) {
         match &self.change {
             Some((before, change)) if last == Some(*before) => (change.clone(), last),
@@ -38,7 +39,7 @@ impl OwnLoad {
 }
 
 fn json(value: &impl Serialize) -> Bytes {
-    serde_json::to_vec(value).expect("there are only texts, numbers, and maps by names and numbers in it").into()
+    serde_json::to_vec(value).expect("a load report always serializes").into()
 }
 
 #[cfg(test)]
@@ -59,3 +60,5 @@ mod tests {
         }
     }
 }
+
+//~ then>followed_by after#0>payload_after who_missed_one_gets_the_next_whole>peer_that_missed_a_report_gets_a_complete_one

@@ -21,22 +21,22 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::Slot};
 use crate::trust::{Keyring, PeerName, Wire};
 
-/// One to the leader, one for the append in flight, one for this append, and one for a lost packet.
+/// One round trip to the leader, one for the append in flight, one for this append, and one for a lost packet.
 const CONSENSUS_ROUND_TRIPS: u32 = 4;
 
 /// A client of another node's peer service.
 pub type Client = PeerClient<InterceptedService<Channel, Envelope>>;
 
-/// Which of the two connections to a node a call takes.
+/// Selects one of the two pooled connections to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lane {
-    /// Small and urgent: heartbeats, votes, proposals, keep-alives, loads.
+    /// Small, latency-sensitive messages: heartbeats, votes, proposals, keep-alives and load reports.
     Control,
-    /// Large or long, such as pieces of snapshots. A full window here must not delay a heartbeat.
+    /// Large or long transfers, such as snapshot chunks. A full window here must not delay a heartbeat.
     Data,
 }
 
-/// Pooled connections to each other node (by its member's peer URL), made when first used. Cheap to clone.
+/// Pooled connections to the peer URL of every other member, opened on first use. Cheap to clone.
 #[derive(Clone)]
 pub struct Peers {
     inner: Arc<Inner>,
@@ -45,47 +45,47 @@ pub struct Peers {
 struct Inner {
     me: Identity,
     keyring: Keyring,
-    /// Members known before the catalog has come, by peer URL.
+    /// The peer URLs to use until the catalog has been replicated to this node.
     first: BTreeMap<NodeId, String>,
     catalog: watch::Receiver<Catalog>,
     lanes: Mutex<BTreeMap<NodeId, Arc<Lanes>>>,
     doors: Reachability,
-    /// Whether a member said that this node is none any more.
+    /// Whether a member has reported that this node was removed.
     removed: watch::Sender<bool>,
     excludes_earlier_releases: AtomicBool,
 }
 
-/// The connections to one node, and the line over the first of them.
+/// The two connections to one node, and the call stream on the control connection.
 pub(crate) struct Lanes {
     url: String,
     at: PeerUrl,
-    /// As it was when they were made: a cluster that changes to TLS calls anew.
+    /// The TLS mode when the channels were created. They are replaced when the mode changes.
     wire: Wire,
     pub(crate) control: Channel,
     data: Channel,
     pub(crate) line: Slot,
 }
 
-/// A node that cannot be called.
+/// Why no client can be created for a node.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
-    /// Not in the catalog.
+    /// The node is not in the catalog.
     #[error("{0:x} is not a member of this cluster")]
     Unknown(NodeId),
-    /// Its URL.
+    /// The node's peer URL is invalid.
     #[error("{node:x} has an unusable peer URL {url:?}: {reason}")]
     Url {
-        /// The node.
+        /// The node's id.
         node: NodeId,
-        /// The URL.
+        /// The invalid URL.
         url: String,
-        /// Why.
+        /// What is wrong with the URL.
         reason: String,
     },
 }
 
 impl Peers {
-    /// Connections of the node `me` to the members in `catalog`, and to those in `first` until there is one.
+    /// Creates the pool of the node `me`. It uses the URLs in `initial_urls` until `catalog` has members.
     #[must_use]
     pub fn new(
         me: Identity,
@@ -105,13 +105,13 @@ impl Peers {
         self.inner.excludes_earlier_releases.store(true, Ordering::Release);
     }
 
-    /// What this node shows the others.
+    /// This node's certificates and keys.
     #[must_use]
     pub fn keyring(&self) -> &Keyring {
         &self.inner.keyring
     }
 
-    /// Which of the others can be reached from here.
+    /// Which other nodes this node can reach.
     #[must_use]
     pub fn doors(&self) -> &Reachability {
         &self.inner.doors
@@ -160,7 +160,7 @@ impl Peers {
         urls
     }
 
-    /// The peer URL of `node`, where it is another member.
+    /// The peer URL of `node`, if it is another member.
     fn url(&self, node: NodeId) -> Option<String> {
         if node == self.inner.me.node_id {
             return None;
@@ -172,15 +172,15 @@ impl Peers {
         catalog.members.get(&node)?.peer_urls.first().cloned()
     }
 
-    /// A client for `node` on the data lane; connecting is lazy, so that an error comes with the call.
+    /// A client for `node` on the data connection. It connects lazily, so connection errors surface in the request.
     ///
     /// # Errors
-    /// The node is no member, or its peer URL is unusable.
+    /// Fails if the node is not a member or its peer URL is invalid.
     pub fn client(&self, node: NodeId) -> Result<Client, PeerError> {
         self.client_on(node, Lane::Data)
     }
 
-    /// A client for `node` on a lane.
+    /// A client for `node` on the connection that `lane` selects.
     ///
     /// # Errors
     /// As [`Peers::client`].
@@ -208,17 +208,17 @@ impl Peers {
         client.max_decoding_message_size(MESSAGE_MAX_BYTES).max_encoding_message_size(MESSAGE_MAX_BYTES)
     }
 
-    /// A client for `node` at `url` on the data lane, whatever the catalog says.
+    /// A client for `node` on the data connection, at `url` instead of the URL in the catalog.
     ///
     /// # Errors
-    /// The URL is unusable.
+    /// Fails if the URL is invalid.
     pub fn client_at(&self, node: NodeId, url: &str) -> Result<Client, PeerError> {
         Ok(self.client_over(self.lanes_at(node, url)?.data.clone(), node))
     }
 
     pub(crate) fn lanes(&self, node: NodeId) -> Result<Arc<Lanes>, PeerError> {
         let listed = self.url(node);
-        // Before the catalog has come (a node that joins), the consensus has called by the address in its membership.
+        // A joining node has no catalog yet. Reuse the URL that Raft has connected to from its own membership.
         let known = || self.lock().get(&node).map(|lanes| lanes.url.clone());
         let url = listed.or_else(known).ok_or(PeerError::Unknown(node))?;
         self.lanes_at(node, &url)
@@ -240,18 +240,18 @@ impl Peers {
         Ok(lanes)
     }
 
-    /// Takes in that a member said that this node is none any more.
+    /// Records that a member has reported this node as removed.
     pub(crate) fn tell_removed(&self) {
         self.inner.removed.send_if_modified(|removed| !std::mem::replace(removed, true));
     }
 
-    /// Becomes true when a member says that this node is none any more.
+    /// Becomes true when a member reports that this node was removed from the cluster.
     #[must_use]
     pub fn watch_removed(&self) -> watch::Receiver<bool> {
         self.inner.removed.subscribe()
     }
 
-    /// Forgets connections to nodes that are no members (calls under way are not cut off).
+    /// Drops the connections to nodes that are no longer members. Requests in flight can finish.
     pub fn retain_members(&self) {
         let members = self.inner.catalog.value().members;
         if !members.is_empty() {
@@ -261,6 +261,8 @@ impl Peers {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Lanes>>> {
-        self.inner.lanes.lock().expect("nothing panics while it holds the pool")
+        self.inner.lanes.lock().expect("the pool lock is not poisoned")
     }
 }
+
+//~ doors>reachability meant>expected tell_removed>mark_removed first>initial_urls line>call_stream

@@ -1,5 +1,5 @@
-//! Whether the other nodes' ports for peers can be reached from here, by the calls that are made anyway: each is sent a load
-//! report once a second, and answers it.
+//! Tracks which nodes' peer ports this node can reach. It needs no probes, because every node responds to a load report
+//! once a second.
 
 use std::{
     collections::BTreeMap,
@@ -17,14 +17,14 @@ use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use super::link_meter::LinkMeters;
 
-/// A node that has not answered for so long is not reached, where it has not answered so many calls either: a process that was
-/// stopped for a while, or a machine that slept, has made one. The time is that of a LAN.
+/// A node is unreachable after this time (on a LAN) and this number of requests without a response.
+/// The count is needed because the time alone also passes while this process is paused or the machine is suspended.
 const UNANSWERED: (Duration, u32) = (Duration::from_millis(1_500), 3);
 
-/// The longest reason that is passed on, in characters.
+/// Maximum length of a reported error message, in characters.
 const SAID_MAX: usize = 200;
 
-/// The doors of the other nodes. Cheap to clone, all clones are one.
+/// The reachability of every other node. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Reachability {
     inner: Arc<Mutex<BTreeMap<NodeId, ConnectionLimits>>>,
@@ -33,31 +33,31 @@ pub struct Reachability {
 
 #[derive(Debug, Default)]
 struct ConnectionLimits {
-    /// The first call since the last answer, and how many there were.
+    /// The time of the first request since the last response, and the number of requests since then.
     unanswered: Option<(Instant, u32)>,
-    /// Why the last connection could not be made.
+    /// Why the last connection attempt failed.
     why: Option<(Why, String)>,
 }
 
 impl Reachability {
-    /// A call was made that is answered at once where it arrives.
+    /// Records a request that a reachable node responds to immediately.
     pub(crate) fn called(&self, node: NodeId) {
         let mut doors = self.lock();
         let (_, calls) = doors.entry(node).or_default().unanswered.get_or_insert_with(|| (Instant::now(), 0));
         *calls = calls.saturating_add(1);
     }
 
-    /// It answered.
+    /// Records a response, which makes the node reachable.
     pub(crate) fn answered(&self, node: NodeId) {
         *self.lock().entry(node).or_default() = ConnectionLimits::default();
     }
 
-    /// No connection could be made.
+    /// Records a failed connection attempt.
     pub(crate) fn failed(&self, node: NodeId, error: &io::Error) {
         self.lock().entry(node).or_default().why = Some(why(error));
     }
 
-    /// The nodes that are not reached.
+    /// The nodes that are currently unreachable.
     #[must_use]
     pub fn unreached(&self) -> BTreeMap<NodeId, Unreached> {
         let unreached = |node: NodeId, door: &ConnectionLimits| {
@@ -71,14 +71,14 @@ impl Reachability {
         self.lock().iter().filter_map(|(node, door)| Some((*node, unreached(*node, door)?))).collect()
     }
 
-    /// Forgets nodes that are no members any more.
+    /// Forgets nodes that are no longer members.
     pub(crate) fn retain(&self, keep: impl Fn(NodeId) -> bool) {
         self.lock().retain(|node, _| keep(*node));
         self.meters.retain(keep);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, ConnectionLimits>> {
-        self.inner.lock().expect("nothing panics while it holds the doors")
+        self.inner.lock().expect("the reachability lock is not poisoned")
     }
 }
 
@@ -94,7 +94,7 @@ fn why(error: &io::Error) -> (Why, String) {
 mod tests {
     use super::*;
 
-    /// As if all that was noted had been so much earlier.
+    /// Simulates the passing of `time` by backdating all recorded requests.
     fn pass(doors: &Reachability, time: Duration) {
         for (since, _) in doors.lock().values_mut().filter_map(|door| door.unanswered.as_mut()) {
             *since = since.checked_sub(time).expect("the machine has run for some seconds");
@@ -109,7 +109,7 @@ mod tests {
         doors.called(3);
         doors.answered(3);
         pass(&doors, UNANSWERED.0);
-        assert!(doors.unreached().is_empty(), "what was stopped for a while has made a call or two");
+        assert!(doors.unreached().is_empty(), "two requests are too few: this process may have been paused");
         doors.failed(2, &io::ErrorKind::ConnectionRefused.into());
         doors.called(2);
         let unreached = doors.unreached();
@@ -123,7 +123,7 @@ mod tests {
     fn calls_that_fail_at_once_are_given_time() {
         let doors = Reachability::default();
         (0..10).for_each(|_| doors.called(2));
-        assert!(doors.unreached().is_empty(), "it is being started anew");
+        assert!(doors.unreached().is_empty(), "the node may be restarting");
         pass(&doors, UNANSWERED.0);
         assert_eq!(doors.unreached().len(), 1);
         doors.retain(|node| node != 2);
@@ -137,3 +137,5 @@ mod tests {
         assert_eq!((other, said.chars().count()), (Why::Other, SAID_MAX));
     }
 }
+
+//~ ConnectionLimits>PeerState door>state doors#0>states doors#2>reachability doors#4>reachability doors#16>reachability SAID_MAX>MESSAGE_CHARS_MAX called>record_request answered>record_response failed>record_failure why#6>classify a_node_that_answers_no_call_is_not_reached_and_one_answer_is_enough>node_is_unreachable_until_its_next_response calls_that_fail_at_once_are_given_time>quick_failures_wait_for_the_timeout reasons_are_short_and_told_apart>errors_are_classified_and_truncated

@@ -7,8 +7,9 @@ use autoradio_process::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
-/// On a LAN, data that stays unacknowledged or unread for this long closes the connection. HTTP/2 alone would wait for ever for a
-/// peer that never reads, and after an outage a new connection is faster than TCP's ever rarer retransmissions.
+/// On a LAN, data that stays unacknowledged or unread for this long closes the connection. HTTP/2 alone would wait for
+/// ever for a peer that never reads. After an outage, reconnecting is also faster than waiting for TCP's retransmission
+/// backoff.
 const USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Idle time before a TCP keep-alive probe, and between two probes.
@@ -36,3 +37,5 @@ pub(crate) fn prepare(stream: &TcpStream) -> io::Result<Handshake> {
 pub(super) fn set_round_trip(stream: &TcpStream, round_trip: Duration) -> io::Result<()> {
     SockRef::from(stream).set_tcp_user_timeout(Some(link::timeout(USER_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS)))
 }
+
+//~ PROBE_EVERY>PROBE_INTERVAL

@@ -19,11 +19,8 @@ use tonic::{Extensions, transport::server::Connected};
 use super::monitor::{MeterSlot, Monitor};
 use crate::trust::{EXPORTER_BYTES, PeerName};
 
-/// A connection.
 pub(crate) enum Stream {
-    /// Without TLS.
     Plain(TcpStream),
-    /// With.
     Tls(Box<TlsStream<TcpStream>>),
 }
 
@@ -33,49 +30,48 @@ pub(crate) struct Monitored {
     pub(crate) monitor: Monitor,
 }
 
-/// Who is at the other end of a connection that came in.
+/// The remote end of an accepted connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Caller {
-    /// Its address.
+    /// The remote address.
     pub addr: SocketAddr,
-    /// With TLS.
+    /// `None` on a plaintext connection.
     pub tls: Option<TlsCaller>,
 }
 
-/// What TLS says of who calls.
+/// The results of the TLS handshake with a caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TlsCaller {
-    /// The node that its certificate names; `None` without one.
+    /// The node named in the client certificate, or `None` if there was no certificate.
     pub name: Option<PeerName>,
-    /// What only the two ends of this connection know.
+    /// Exported keying material, known only to the two ends of this connection.
     pub exporter: [u8; EXPORTER_BYTES],
 }
 
-/// What the connection says of a request, in its extensions.
+/// Request extension that describes the connection on which the request arrived.
 #[derive(Clone, Debug)]
 pub(crate) struct Met {
     pub(crate) caller: Caller,
-    /// Its place, which is its own once it has called as a member.
+    /// The connection's permit. It cannot be evicted once the caller has made a request as a member.
     pub(crate) guest: Arc<Guest>,
     pub(crate) meter: MeterSlot,
 }
 
 impl Met {
-    /// Of a request.
     pub(crate) fn of(extensions: &Extensions) -> Option<&Self> {
         extensions.get()
     }
 }
 
-/// A connection that came in.
+/// An incoming connection.
 pub(crate) struct Accepted {
     pub(crate) stream: Monitored,
     pub(crate) met: Met,
-    /// Ends the connection when it is refused afterwards.
+    /// Closes the connection if it is evicted or rejected later.
     pub(crate) cut: Cut,
 }
 
-/// When a connection has to end, whatever it is doing.
+/// A signal that forces a connection to close.
 pub(crate) struct Cut(Option<Pin<Box<dyn Future<Output = ()> + Send>>>);
 
 impl Cut {
@@ -83,7 +79,7 @@ impl Cut {
         Self(Some(Box::pin(when)))
     }
 
-    /// Whether it is time; who asks is woken when it is.
+    /// Whether the signal has fired. If not, the task is woken when it does.
     fn is_due(&mut self, cx: &mut Context<'_>) -> bool {
         if self.0.as_mut().is_some_and(|when| when.as_mut().poll(cx).is_ready()) {
             self.0 = None;
@@ -103,7 +99,7 @@ impl Connected for Accepted {
 impl AsyncRead for Accepted {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         if self.cut.is_due(cx) {
-            // As if the other side had hung up.
+            // Report end of file, as if the peer had closed the connection.
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.stream).poll_read(cx, buf)
@@ -130,7 +126,7 @@ impl AsyncRead for Stream {
     }
 }
 
-/// Writing, handed on to the stream that is there; `$self` may refuse it first.
+/// Implements `AsyncWrite` by delegating to `$stream`, an expression that may fail instead.
 macro_rules! write_through {
     ($kind:ty, |$own:ident, $cx:ident| $stream:expr) => {
         impl AsyncWrite for $kind {
@@ -189,7 +185,7 @@ impl Monitored {
 }
 
 impl Accepted {
-    /// Who takes no answer is cut as well: while HTTP/2 waits for room to write in, it reads nothing.
+    /// Writes check the close signal too, because HTTP/2 does not read while it is blocked on a peer that never reads.
     fn writable(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut dyn Write>> {
         if self.cut.is_due(cx) { Err(io::ErrorKind::ConnectionAborted.into()) } else { self.stream.writable(cx) }
     }
@@ -208,8 +204,8 @@ mod tests {
     use super::*;
     use autoradio_process::connection_limits::ConnectionLimits;
 
-    /// HTTP/2 reads nothing while it waits for room to write in: who asked and took no answer kept his place for ever, and so port 2380
-    /// could be closed to all others.
+    /// HTTP/2 does not read while it is blocked on a write. A peer that never reads could otherwise keep its permit for
+    /// ever and lock others out of port 2380.
     #[tokio::test]
     async fn who_takes_no_answer_gives_way_to_others() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
@@ -223,8 +219,10 @@ mod tests {
         let stream = Monitored { stream: Stream::Plain(stream), monitor };
         let mut accepted = Accepted { stream, met: Met { caller, guest, meter: MeterSlot::default() }, cut };
         let writing = tokio::spawn(async move { while accepted.write_all(&[0; 1 << 16]).await.is_ok() {} });
-        // Whether there is a place in time is the machine's matter.
+        // Whether this gets a permit in time depends on the machine's load, so it is not asserted.
         let _place = door.enter(Some(Ipv4Addr::LOCALHOST.into())).await;
-        timeout(Duration::from_secs(20), writing).await.expect("it has gone").expect("no panic");
+        timeout(Duration::from_secs(20), writing).await.expect("the connection is evicted").expect("no panic");
     }
 }
+
+//~ Met>ConnectionInfo met>info guest>permit Accepted>IncomingConnection Cut>CloseSignal cut>close_signal is_due>has_fired door>limits silent>idle_permit _place>_second_permit who_takes_no_answer_gives_way_to_others>peer_that_never_reads_is_evicted

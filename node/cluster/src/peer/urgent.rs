@@ -1,4 +1,4 @@
-//! The calls that a write waits for, over the line to a node where there is one.
+//! The RPCs on the write path. They use the call stream to a node if it is open, and unary RPCs otherwise.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::{
     pool::Lanes,
 };
 
-/// A node that may be called urgently.
+/// A client for the latency-sensitive RPCs to one node.
 pub struct Urgent<'a> {
     peers: &'a Peers,
     node: NodeId,
@@ -22,11 +22,11 @@ pub struct Urgent<'a> {
 }
 
 fn mixed_up() -> Status {
-    Status::internal("the node answered another call than this one")
+    Status::internal("the node's response does not match the type of the request")
 }
 
 impl Peers {
-    /// For urgent calls to `node`.
+    /// A client for latency-sensitive RPCs to `node`.
     ///
     /// # Errors
     /// As [`Peers::client`].
@@ -34,10 +34,10 @@ impl Peers {
         Ok(Urgent { peers: self, node, lanes: self.lanes(node)? })
     }
 
-    /// For urgent calls to `node` at `url`, whatever the catalog says.
+    /// A client for latency-sensitive RPCs to `node`, at `url` instead of the URL in the catalog.
     ///
     /// # Errors
-    /// The URL is unusable.
+    /// Fails if the URL is invalid.
     pub fn urgent_at(&self, node: NodeId, url: &str) -> Result<Urgent<'_>, PeerError> {
         Ok(Urgent { peers: self, node, lanes: self.lanes_at(node, url)? })
     }
@@ -52,13 +52,13 @@ impl Urgent<'_> {
         self.lanes.line.line(|| (self.client(), self.peers.request_timeout(self.node, OPEN_LIMIT)))
     }
 
-    /// Whether there is a line to the node; one is opened for later calls where there is none.
+    /// Whether the call stream to the node is open. If not, starts opening it for later calls.
     #[must_use]
     pub fn has_line(&self) -> bool {
         self.line().is_some()
     }
 
-    /// The call on its way, or what is to be called on its own.
+    /// Queues the request on the call stream, or returns it to be sent as a unary RPC.
     fn call(&self, what: call::What) -> Result<Pending, call::What> {
         match self.line() {
             Some(line) => line.call(what),
@@ -66,10 +66,10 @@ impl Urgent<'_> {
         }
     }
 
-    /// An RPC of the consensus.
+    /// Sends a Raft RPC.
     ///
     /// # Errors
-    /// The other side's, or the connection's.
+    /// The peer's error, or a connection error.
     pub async fn raft(&self, request: RaftRequest) -> Result<RaftReply, Status> {
         match self.call(call::What::Raft(request)) {
             Ok(pending) => match pending.answer().await? {
@@ -111,3 +111,5 @@ impl Urgent<'_> {
         }
     }
 }
+
+//~ Urgent>ControlClient urgent>control_client urgent_at>control_client_at mixed_up>mismatched_response line#0>call_stream line#5>stream has_line>has_call_stream what>request

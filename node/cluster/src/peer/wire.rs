@@ -1,4 +1,4 @@
-//! How answers of the consensus travel between nodes.
+//! Encodes consensus results and errors for RPCs between nodes.
 
 use autoradio_machine::{NodeId, Refusal, Response};
 use autoradio_proto::peer::Refused;
@@ -8,35 +8,35 @@ use tonic::{Code, Status, metadata::AsciiMetadataValue};
 /// The format of proposal results that this program writes, and the newest that it reads.
 const FORMAT: u8 = 1;
 
-/// On a status that says “I do not lead”: the leader's id in hex, `0` where it is not known.
+/// Metadata key that marks a not-leader error. Its value is the leader's id in hex, or `0` if unknown.
 const NOT_LEADER: &str = "autoradio-not-leader";
 
-/// A proposal's result as bytes: a format version, then postcard.
+/// Encodes a proposal's result as a format version byte followed by postcard.
 #[must_use]
 pub fn encode_result(result: &Result<Response, Refusal>) -> Vec<u8> {
     postcard::to_extend(result, vec![FORMAT]).expect("a result is plain data, which postcard always encodes")
 }
 
-/// Reads [`encode_result`]'s bytes.
+/// Decodes the output of [`encode_result`].
 ///
 /// # Errors
-/// What is wrong with them.
+/// Fails if the bytes are malformed or have a newer format.
 pub fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> {
     match bytes.split_first() {
-        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| format!("an answer that cannot be read: {e}")),
+        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| format!("cannot decode the response: {e}")),
         Some((&found, _)) if found > FORMAT => {
-            Err(format!("an answer of format {found}, this program reads up to {FORMAT}; upgrade autoradio here"))
+            Err(format!("the response has format {found}, but this version reads up to {FORMAT}; upgrade autoradio on this node"))
         }
-        _ => Err("an answer without a format version".into()),
+        _ => Err("the response has no format version".into()),
     }
 }
 
-/// What a peer is told when the consensus here could not do what it asked.
+/// Converts a local consensus error into the status returned to a peer.
 #[must_use]
 pub fn to_status(error: &ConsensusError) -> Status {
     match error {
         ConsensusError::NotLeader { leader } => elsewhere(error, *leader),
-        // It leads for nobody: another may soon.
+        // A leader without a quorum may be replaced soon, so the peer should look for another.
         ConsensusError::NoQuorum => elsewhere(error, None),
         ConsensusError::NoSpace(why) => Status::resource_exhausted(why.clone()),
         ConsensusError::TooLarge { .. } => Status::invalid_argument(error.to_string()),
@@ -51,7 +51,7 @@ fn elsewhere(error: &ConsensusError, leader: Option<NodeId>) -> Status {
     not_leading(Status::unavailable(error.to_string()), leader)
 }
 
-/// A status that says as well that the node does not lead, and who does as far as it knows.
+/// Marks `status` as a not-leader error, with the leader's id if known.
 fn not_leading(mut status: Status, leader: Option<NodeId>) -> Status {
     let value = format!("{:x}", leader.unwrap_or(0));
     let value = AsciiMetadataValue::try_from(value).expect("hex digits are a header value");
@@ -59,7 +59,7 @@ fn not_leading(mut status: Status, leader: Option<NodeId>) -> Status {
     status
 }
 
-/// Whether a peer said that it does not lead, and who does as far as it knows.
+/// `Some` if `status` is a not-leader error. The inner value is the leader, if the peer knows it.
 #[must_use]
 pub fn not_leader(status: &Status) -> Option<Option<NodeId>> {
     let value = status.metadata().get(NOT_LEADER)?.to_str().ok()?;
@@ -67,14 +67,14 @@ pub fn not_leader(status: &Status) -> Option<Option<NodeId>> {
     Some((leader != 0).then_some(leader))
 }
 
-/// A status as it travels in an answer.
+/// Converts a status into its form on the call stream.
 #[must_use]
 pub fn to_refused(status: &Status) -> Refused {
     let leader = not_leader(status).map(|leader| leader.unwrap_or(0));
     Refused { code: status.code() as i32, message: status.message().to_owned(), not_leader: leader }
 }
 
-/// What [`to_refused`] was made of.
+/// The inverse of [`to_refused`].
 #[must_use]
 pub fn from_refused(refused: Refused) -> Status {
     let status = Status::new(Code::from_i32(refused.code), refused.message);
@@ -84,7 +84,7 @@ pub fn from_refused(refused: Refused) -> Status {
     }
 }
 
-/// Whether a call failed before anything was sent, so that it may be tried again whatever it was.
+/// Whether a request failed before anything was sent, which makes it safe to retry even if it is not idempotent.
 #[must_use]
 pub fn was_never_sent(status: &Status) -> bool {
     let mut source = std::error::Error::source(status);
@@ -133,7 +133,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_closed_port_was_never_sent_to_and_may_be_tried_again() {
-        // A port that nobody listens on: taken, and given back.
+        // Bind and release a port to get one that is closed.
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", taken.local_addr().unwrap());
         drop(taken);
@@ -141,6 +141,8 @@ mod tests {
         let mut client = autoradio_proto::peer::peer_client::PeerClient::new(channel);
         let status = client.propose(autoradio_proto::peer::ProposeRequest::default()).await.unwrap_err();
         assert!(was_never_sent(&status), "{status:?}");
-        assert!(!was_never_sent(&Status::unavailable("broke off")), "what may have been sent is not tried again");
+        assert!(!was_never_sent(&Status::unavailable("broke off")), "a request that may have been sent is not retried");
     }
 }
+
+//~ elsewhere>not_leader_status not_leading>mark_not_leader results_come_back_as_they_were>results_round_trip a_newer_format_says_what_to_do>newer_format_asks_for_an_upgrade not_leading_is_told_with_the_leader>not_leader_status_carries_the_leader a_closed_port_was_never_sent_to_and_may_be_tried_again>request_to_a_closed_port_counts_as_never_sent

@@ -1,4 +1,4 @@
-//! A password for a token.
+//! Exchanges a user's password for an auth token.
 
 use std::net::IpAddr;
 
@@ -10,14 +10,14 @@ use sha2::{Digest, Sha256};
 use super::{RaftError, RaftHandle};
 use crate::password;
 
-/// How often a password is checked anew when users changed meanwhile.
+/// Maximum number of attempts when users change while the password is being checked.
 const TRIES: usize = 5;
 
-/// Characters of a token: 171 bits.
+/// 30 characters give 171 bits.
 const TOKEN_LENGTH: usize = 30;
 
-/// What a wrong password is compared with besides, where there is no such user or the hash is checked at once, so that
-/// each wrong one takes as long.
+/// A dummy hash, verified when the user does not exist or has a fast hash, so that every failed login takes equally
+/// long.
 const NOBODYS: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
@@ -26,11 +26,11 @@ fn refused(refusal: AuthRefusal) -> RaftError {
 }
 
 impl RaftHandle {
-    /// A token for a user's password, valid at every node, and the store's revision with it. The token itself is made
-    /// here and kept nowhere: the log has its hash.
+    /// Verifies a user's password. Returns a token that is valid on every node, and the store's revision. The token is
+    /// not stored: the log holds only its hash.
     ///
     /// # Errors
-    /// [`RaftError`]; `Busy` where too many passwords are being checked.
+    /// [`RaftError`]; `Busy` if too many passwords are being checked.
     pub fn authenticate<'a>(
         &'a self,
         name: &'a str,
@@ -44,7 +44,7 @@ impl RaftHandle {
                 let token = Sha256::digest(&secret).into();
                 let command = AuthCommand::Authenticate { user: name.to_owned(), token, checked_revision };
                 match self.propose(Command::Auth(command)).await {
-                    // The index tells other nodes what to wait for before they say that they do not know it, as in etcd.
+                    // As in etcd, the index tells other nodes which entry to wait for before they reject the token.
                     Ok(done) => return Ok((format!("{secret}.{}", done.index), done.revision)),
                     Err(error) if error.refusal() == Some(&Refusal::Auth(AuthRefusal::OldRevision)) => {}
                     Err(error) => return Err(error),
@@ -54,7 +54,7 @@ impl RaftHandle {
         })
     }
 
-    /// Whether this is the user's password, said by somebody who comes from there; the auth revision at which it was.
+    /// Verifies a user's password for a client at `from`. Returns the auth revision at which it was valid.
     ///
     /// # Errors
     /// `Failed`, `NotEnabled`, `NoPasswordUser`; `Busy`.
@@ -88,3 +88,5 @@ impl RaftHandle {
         })
     }
 }
+
+//~ NOBODYS>DUMMY_HASH TRIES>ATTEMPTS_MAX

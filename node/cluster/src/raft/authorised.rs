@@ -1,4 +1,4 @@
-//! What somebody asks for: carried out, or read, if they may.
+//! Reads and proposals on behalf of a caller, with permission checks.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use super::{PROPOSE_TIMEOUT, RaftError, RaftHandle, value_check};
 use crate::caller::Asker;
 use futures_util::future::BoxFuture;
 
-/// First and longest wait before a command is judged anew that was overtaken by a change of users or roles.
+/// Minimum and maximum backoff before retrying a command that raced with a change of users or roles.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));
 
-/// A token in use by a call that stays open, until this is dropped.
+/// Keeps a token from expiring while a streaming RPC is open, until dropped.
 pub struct HeldToken {
     raft: RaftHandle,
     token: TokenHash,
@@ -25,7 +25,7 @@ impl Drop for HeldToken {
     }
 }
 
-/// How long a token is waited for that another node gave out a moment ago.
+/// How long to wait for the log entry of a token that another node has just issued.
 const TOKEN_LIMIT: Duration = Duration::from_secs(2);
 
 fn refused(refusal: Refusal) -> RaftError {
@@ -33,7 +33,7 @@ fn refused(refusal: Refusal) -> RaftError {
 }
 
 impl RaftHandle {
-    /// Who this is, as far as this node knows.
+    /// Resolves the caller's credentials against this node's local state.
     ///
     /// # Errors
     /// `InvalidToken`.
@@ -44,9 +44,9 @@ impl RaftHandle {
         Ok(who)
     }
 
-    /// Proposes a command in somebody's name. What makes no sense, or what they may not do, is refused here and does not
-    /// go into the log. Whether they still may is decided where it is applied, by what is true there; if users or roles
-    /// changed on the way, it is proposed anew.
+    /// Proposes a command on behalf of a caller. An invalid or forbidden command is rejected before it reaches the log.
+    /// Permissions are checked again when the entry is applied. If users or roles changed in between, the command is
+    /// proposed again.
     ///
     /// # Errors
     /// [`RaftError`].
@@ -63,7 +63,8 @@ impl RaftHandle {
                         if error.refusal() == Some(&Refusal::Auth(AuthRefusal::OldRevision))
                             && Instant::now() < deadline =>
                     {
-                        // Out of step with who changes them; and until this node knows what the refusal was about.
+                        // Back off to avoid racing with the next change, then catch up with the change that caused the
+                        // rejection.
                         tokio::time::sleep(backoff.step()).await;
                         self.barrier().await?;
                         if let Command::As(asked) = &mut asked {
@@ -76,7 +77,7 @@ impl RaftHandle {
         })
     }
 
-    /// Checks a right that an order about `mount` needs, for orders that change nothing in the store.
+    /// Checks that the caller has `right` on `mount`, for operations that change nothing in the store.
     ///
     /// # Errors
     /// [`Refusal::MountRight`]; `InvalidToken`.
@@ -104,7 +105,7 @@ impl RaftHandle {
         };
         let who = match look() {
             Ok(who) => who,
-            // A wrong value is rejected without a majority too.
+            // An invalid value needs no barrier, so it is rejected even without a majority.
             Err(refusal @ Refusal::Invalid { .. }) => return Err(refused(refusal)),
             Err(_) => {
                 self.barrier().await?;
@@ -115,10 +116,11 @@ impl RaftHandle {
         Ok(who)
     }
 
-    /// Reads this node's state as it is, knowing who asks: what `read` may not tell it refuses. Both are of one moment.
+    /// Runs `read` on the local state with the caller's identity, which is resolved from the same state. `read` must
+    /// check permissions itself.
     ///
     /// # Errors
-    /// `InvalidToken`, and what `read` refuses.
+    /// `InvalidToken`, or the error from `read`.
     pub async fn read_as<R>(
         &self,
         asker: &Asker,
@@ -138,7 +140,7 @@ impl RaftHandle {
         found
     }
 
-    /// Keeps a token in use for as long as a call that was begun with it is open.
+    /// Keeps the caller's token from expiring for as long as the returned guard lives.
     #[must_use]
     pub fn hold_token(&self, asker: &Asker) -> Option<HeldToken> {
         let Credentials::Token(token) = asker.credentials else { return None };
@@ -146,10 +148,10 @@ impl RaftHandle {
         Some(HeldToken { raft: self.clone(), token })
     }
 
-    /// A token says which entry gave it out: until that has come here it is not known.
+    /// Waits until this node has applied the log entry that issued the token.
     async fn await_token(&self, asker: &Asker) {
         if asker.token_index > self.consensus().applied_index() {
-            // One that was made up is not known afterwards either.
+            // A timeout needs no handling: a forged token is rejected as unknown afterwards.
             let _known = self.wait_applied(asker.token_index, self.peers().consensus_timeout(TOKEN_LIMIT)).await;
         }
     }
@@ -161,3 +163,5 @@ impl RaftHandle {
         }
     }
 }
+
+//~ AGAIN>RETRY HeldToken>TokenGuard TOKEN_LIMIT>TOKEN_TIMEOUT asker>requester asked>request look>authorise note_use>record_use

@@ -18,7 +18,8 @@ use crate::peer::Loads;
 
 /// How often the age of reports is checked.
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// A longer time between two polls means that this process was paused. The other nodes were not unreachable for it.
+/// A longer gap between two polls means that this process was paused. The pause does not count as time during which
+/// other nodes were unreachable.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// Every reachable node has reported this long after a start or a pause: a reporter retries after 2 s at most.
 const REPORTS_DUE: Duration = Duration::from_secs(3);
@@ -148,7 +149,7 @@ impl ClaimTable {
     }
 
     fn with_inputs<R>(&self, f: impl FnOnce(&mut Inputs) -> R) -> R {
-        f(&mut self.0.inputs.lock().expect("nothing panics while it holds the claims"))
+        f(&mut self.0.inputs.lock().expect("the claim table lock is not poisoned"))
     }
 
     fn publish(&self, mut new: Catalog) {
@@ -166,7 +167,7 @@ impl ClaimTable {
     }
 }
 
-/// The report on a mount. One on a deleted mount of that name starts again.
+/// This node's report on `mount`. The report is reset if it refers to a deleted mount of the same name.
 fn report_on<'a>(own: &'a mut ClaimReports, stored: &Catalog, mount: &MountName) -> &'a mut ClaimReport {
     let (created, report) = (stored.created(mount), own.entry(mount.clone()).or_default());
     if report.created != created {
@@ -253,3 +254,5 @@ mod tests {
         assert!(catalogs.value().origins.is_empty(), "the mount was deleted and created again");
     }
 }
+
+//~ POLL_EVERY>POLL_INTERVAL news>changes heard>load_reports

@@ -1,5 +1,5 @@
-//! Forgets history by itself, as etcd's `--auto-compaction-mode` has it: every node follows the revisions, the leader
-//! compacts, by the log.
+//! Automatic compaction, like etcd's `--auto-compaction-mode`. Every node tracks the revisions, and the leader proposes
+//! the compactions.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
 
-/// Compacts up to a revision, piece by piece.
+/// Compacts up to `revision` in bounded steps.
 async fn forget(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> {
     loop {
         let next = raft.read(|machine| machine.compaction(revision));
@@ -21,7 +21,7 @@ async fn forget(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> 
     }
 }
 
-/// Compacts while this node leads, until `stop`.
+/// Compacts the history while this node is the leader, until `stop`.
 pub fn compact_by_itself(raft: RaftHandle, retention: Retention, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut compactor = Compactor::new(retention);
@@ -34,13 +34,15 @@ pub fn compact_by_itself(raft: RaftHandle, retention: Retention, stop: Cancellat
             let Some(revision) = due.filter(|_| raft.leads()) else { continue };
             match stop.run_until_cancelled(forget(&raft, revision)).await {
                 None => return,
-                Some(Ok(_)) => tracing::info!(revision, "history before this revision is forgotten"),
-                // Somebody else compacted in the same moment.
+                Some(Ok(_)) => tracing::info!(revision, "compacted the history before this revision"),
+                // Another compaction got there first.
                 Some(Err(error)) if error.refusal().is_some() => {
-                    tracing::debug!(revision, %error, "history was not forgotten");
+                    tracing::debug!(revision, %error, "automatic compaction was rejected");
                 }
-                Some(Err(error)) => tracing::warn!(revision, %error, "history could not be forgotten; trying again"),
+                Some(Err(error)) => tracing::warn!(revision, %error, "automatic compaction failed; retrying"),
             }
         }
     })
 }
+
+//~ forget>compact_to compact_by_itself>auto_compact

@@ -1,35 +1,35 @@
-//! Why a proposal or a read failed.
+//! The error type of proposals and reads.
 
 use autoradio_machine::NodeId;
 use autoradio_store::ConsensusError;
 
-/// Why a proposal or read failed, on whatever node it was carried out.
+/// Why a proposal or read failed, either locally or on the leader.
 #[derive(Debug, thiserror::Error)]
 pub enum RaftError {
-    /// The machine or the consensus said no.
+    /// The state machine or Raft rejected the request.
     #[error(transparent)]
     Consensus(#[from] ConsensusError),
-    /// There is no leader within the time limit: no majority is in reach.
+    /// No leader was found before the timeout, because no majority is reachable.
     #[error("no majority of the cluster can be reached; changes are refused until one is")]
     NoLeader,
-    /// The leader was cut off, and another leads now.
-    #[error("the leader was replaced before it answered; the change may or may not have been made")]
+    /// Another node became leader before the previous leader responded.
+    #[error("the leader was replaced before it responded; the change may or may not have been made")]
     LeaderReplaced,
     /// Too many passwords are being checked.
     #[error("too many passwords are being checked now; try again in a moment")]
     Busy,
-    /// The leader could not be asked, or broke off: a proposal may have been carried out all the same.
-    #[error("the leader {leader:x} could not be asked: {reason}")]
+    /// Forwarding to the leader failed. A proposal may still have been applied.
+    #[error("the request to the leader {leader:x} failed: {reason}")]
     Forward {
-        /// The leader.
+        /// The leader's id.
         leader: NodeId,
-        /// Why.
+        /// The leader's error, or the connection error.
         reason: String,
     },
 }
 
 impl RaftError {
-    /// The same for another who shared what failed.
+    /// Duplicates the error, for callers that shared the failed request.
     #[must_use]
     pub fn copy(&self) -> Self {
         match self {
@@ -41,7 +41,7 @@ impl RaftError {
         }
     }
 
-    /// The machine's refusal, if that is what this is.
+    /// The state machine's rejection, if this error is one.
     #[must_use]
     pub fn refusal(&self) -> Option<&autoradio_machine::Refusal> {
         match self {

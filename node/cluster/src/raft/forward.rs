@@ -1,4 +1,4 @@
-//! Proposals and reads that another node leads.
+//! Forwards proposals, reads and lease requests to the leader.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use tonic::{Code, Status};
 use super::{RaftError, handle::Attempt};
 use crate::peer::{Lane, Peers, wire};
 
-/// What the answer's way back may take beyond the time that the leader is given, on a LAN.
+/// Time allowed on a LAN for the response to arrive, on top of the leader's own timeout.
 const MARGIN: Duration = Duration::from_millis(250);
 
-/// How long a node is given to say who leads.
+/// Timeout for asking another node who the leader is.
 const HEARSAY_LIMIT: Duration = Duration::from_secs(1);
 
 fn millis(left: Duration) -> u32 {
@@ -25,7 +25,7 @@ fn failed(leader: NodeId, reason: impl Into<String>) -> RaftError {
     RaftError::Forward { leader, reason: reason.into() }
 }
 
-/// Proposes at `leader`, and takes in that it is committed.
+/// Forwards a proposal to `leader`, and passes the returned commit notice to the local Raft.
 pub(super) async fn propose(
     peers: &Peers,
     consensus: &Consensus,
@@ -38,7 +38,7 @@ pub(super) async fn propose(
     let ProposeReply { index, term, revision, result, commit } =
         match timeout(peers.request_timeout(leader, left + MARGIN), node.propose(request)).await {
             Ok(Ok(reply)) => reply,
-            // Only what was surely not carried out may be tried again.
+            // Retry only if the proposal was certainly not applied.
             Ok(Err(status)) if wire::not_leader(&status).is_some() || wire::was_never_sent(&status) => {
                 return Ok(Attempt::Again);
             }
@@ -47,11 +47,11 @@ pub(super) async fn propose(
         };
     let result = wire::decode_result(&result).map_err(|reason| failed(leader, reason))?;
     let response = result.map_err(ConsensusError::Refused)?;
-    // The leader says it again by itself.
+    // A failure here is harmless, because the leader also announces the commit through replication.
     if !commit.is_empty()
         && let Err(error) = consensus.take_commit_notice(index, commit).await
     {
-        tracing::debug!(%error, index, "a notice of commit was not taken in");
+        tracing::debug!(%error, index, "cannot apply the leader's commit notice");
     }
     Ok(Attempt::Done(Proposed { index, term, revision, response }))
 }
@@ -66,14 +66,14 @@ pub(super) async fn read_index(peers: &Peers, leader: NodeId, left: Duration) ->
     .await
     {
         Ok(Ok(reply)) => Ok(Attempt::Done(reply.index)),
-        // A read changes nothing: it may always be tried again.
+        // A read changes nothing, so it is always safe to retry.
         Ok(Err(status)) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => Ok(Attempt::Again),
         Ok(Err(status)) => Err(from_status(leader, left, &status)),
         Err(_) => Ok(Attempt::Again),
     }
 }
 
-/// Who leads, as far as `node` knows.
+/// Asks `node` who the leader is.
 pub(super) async fn who_leads(peers: &Peers, node: NodeId) -> Option<NodeId> {
     let mut client = peers.client_on(node, Lane::Control).ok()?;
     let request = ReadIndexRequest { timeout_ms: millis(peers.request_timeout(node, HEARSAY_LIMIT)) };
@@ -83,7 +83,7 @@ pub(super) async fn who_leads(peers: &Peers, node: NodeId) -> Option<NodeId> {
     }
 }
 
-/// Keeps a lease alive at `leader`; 0 where there is no such lease.
+/// Renews a lease at `leader`. Returns its TTL in seconds, or 0 if the lease does not exist.
 pub(super) async fn keep_alive(
     peers: &Peers,
     leader: NodeId,
@@ -98,7 +98,7 @@ pub(super) async fn keep_alive(
     }
 }
 
-/// [`keep_alive`] as one attempt of several: it may always be tried again.
+/// [`keep_alive`] as one attempt in a retry loop. Renewing a lease is always safe to retry.
 pub(super) async fn keep_alive_once(
     peers: &Peers,
     leader: NodeId,
@@ -114,7 +114,7 @@ pub(super) async fn keep_alive_once(
     }
 }
 
-/// What is left of a lease's time at `leader`, in milliseconds; `None` where there is no such lease.
+/// Asks `leader` for a lease's remaining time in milliseconds. `None` if the lease does not exist.
 pub(super) async fn lease_left(
     peers: &Peers,
     leader: NodeId,
@@ -137,3 +137,5 @@ fn from_status(leader: NodeId, limit: Duration, status: &Status) -> RaftError {
         _ => failed(leader, status.message()),
     }
 }
+
+//~ HEARSAY_LIMIT>LEADER_QUERY_TIMEOUT who_leads>query_leader left>remaining

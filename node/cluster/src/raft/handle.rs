@@ -1,4 +1,4 @@
-//! [`RaftHandle`]: what the rest of the node uses of the consensus.
+//! [`RaftHandle`], the interface between Raft and the rest of the node.
 
 use std::{
     sync::{Arc, Mutex, Weak},
@@ -16,16 +16,16 @@ use tokio::{sync::watch, time::timeout};
 use super::{ClaimTable, Proposals, RaftError, TokenKeeper, forward, reads::Reads};
 use crate::peer::Peers;
 
-/// How long a proposal or read may take before its outcome is unknown on a LAN (etcd: 5 s and an election).
+/// Timeout for a proposal or read on a LAN, after which its outcome is unknown. etcd allows 5 s plus an election.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// First and longest wait before a new leader is asked.
+/// Minimum and maximum backoff between attempts to reach a leader.
 const RETRY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(320));
 
-/// How long the answer of a leader that was replaced meanwhile is still waited for.
+/// How long to keep waiting for a response from a leader that has been replaced.
 const LATE_ANSWER: Duration = Duration::from_millis(250);
 
-/// The way to the replicated state. Cheap to clone.
+/// Reads and changes the replicated state from any node, forwarding to the leader as needed. Cheap to clone.
 #[derive(Clone)]
 pub struct RaftHandle {
     inner: Arc<Inner>,
@@ -43,22 +43,22 @@ struct Inner {
     proposals: Proposals,
     reads: Reads,
     quota_bytes: u64,
-    /// What this node's options say of what all nodes share.
+    /// The cluster settings given in this node's options.
     given: Settings,
-    /// When this began, by the consensus' clock.
+    /// When this handle was created, on the consensus clock.
     began_ms: u64,
 }
 
-/// How one attempt ended that may be repeated.
+/// The outcome of one attempt in a retry loop.
 pub(super) enum Attempt<T> {
-    /// Done.
+    /// The request succeeded.
     Done(T),
-    /// Surely not carried out; another node may lead.
+    /// The request had no effect and can be retried, possibly with another leader.
     Again,
 }
 
 impl RaftHandle {
-    /// The handle of this node's consensus; proposals that would make the store larger than the quota are refused.
+    /// Creates the handle. It rejects proposals that would grow the store beyond `quota_bytes`.
     #[must_use]
     pub fn new(
         consensus: Consensus,
@@ -96,8 +96,8 @@ impl RaftHandle {
 
     /// Proposes a command from any node and waits until it is applied **here**.
     ///
-    /// An attempt that was surely not carried out is repeated with the next leader, within [`PROPOSE_TIMEOUT`]; one
-    /// whose outcome is unknown is not.
+    /// An attempt that certainly had no effect is retried with the next leader, within [`PROPOSE_TIMEOUT`]. An attempt
+    /// whose outcome is unknown is not retried.
     ///
     /// # Errors
     /// [`RaftError`].
@@ -105,10 +105,10 @@ impl RaftHandle {
         Box::pin(async move { self.propose_ref(&command).await })
     }
 
-    /// Proposes what follows from this node's leadership: where another leads by now, nobody is asked.
+    /// Proposes a command that only this node, as leader, may decide. It is never forwarded to another leader.
     ///
     /// # Errors
-    /// [`RaftError`]; `NotLeader` where it was surely not carried out.
+    /// [`RaftError`]; `NotLeader` means that the command was certainly not applied.
     pub(super) async fn propose_as_leader(&self, command: Command) -> Result<Proposed, RaftError> {
         let pending = self.inner.proposals.begin();
         let proposed = self.inner.consensus.propose(&command, PROPOSE_TIMEOUT).await.map_err(RaftError::from);
@@ -116,7 +116,7 @@ impl RaftHandle {
         proposed
     }
 
-    /// [`RaftHandle::propose`], for who may propose it again.
+    /// Like [`RaftHandle::propose`], but borrows the command so that the caller can retry it.
     pub(super) async fn propose_ref(&self, command: &Command) -> Result<Proposed, RaftError> {
         let pending = self.inner.proposals.begin();
         let proposed = self.propose_within_quota(command).await;
@@ -129,9 +129,9 @@ impl RaftHandle {
         self.propose_admitted(command).await
     }
 
-    /// [`RaftHandle::propose`], whatever the quota says.
+    /// Like [`RaftHandle::propose`], but without the quota check.
     pub(super) async fn propose_admitted(&self, command: &Command) -> Result<Proposed, RaftError> {
-        // Whether a leader carried it out that was replaced before it answered is not known.
+        // If the leader is replaced before it responds, the outcome is unknown.
         let late = || Err(RaftError::LeaderReplaced);
         let proposed = self
             .with_leader(late, |leader, left| async move {
@@ -149,8 +149,7 @@ impl RaftHandle {
         Ok(proposed)
     }
 
-    /// Waits until a read of this node's state is linearizable. Those who wait on this node at the same time ask the
-    /// leader together.
+    /// Waits until a read of this node's state is linearizable. Concurrent callers share one request to the leader.
     ///
     /// # Errors
     /// [`RaftError`].
@@ -160,7 +159,7 @@ impl RaftHandle {
 
     /// Asks the leader for a read index, and waits until it is applied here.
     pub(super) async fn read_round(&self) -> Result<(), RaftError> {
-        // A read changes nothing: the next leader can be asked.
+        // A read changes nothing, so it can be retried with the next leader.
         let late = || Ok(Attempt::Again);
         let index = self
             .with_leader(late, |leader, left| async move {
@@ -169,7 +168,7 @@ impl RaftHandle {
                 }
                 match self.inner.consensus.read_index(left).await {
                     Ok(index) => Ok(Attempt::Done(index)),
-                    // A time that has run out ends in `NoLeader`, which says what is the matter.
+                    // Retry after a timeout too, so that the caller gets the more informative `NoLeader`.
                     Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum | ConsensusError::Timeout(_)) => {
                         Ok(Attempt::Again)
                     }
@@ -180,8 +179,9 @@ impl RaftHandle {
         Ok(self.inner.consensus.wait_applied(index, PROPOSE_TIMEOUT).await?)
     }
 
-    /// Calls `attempt` with the leader and the time that is left, until one is done; `late` says what follows when the
-    /// leader was replaced before it answered (a network that was cut does not say so).
+    /// Calls `attempt` with the current leader and the remaining time until it succeeds.
+    /// `on_replaced` gives the outcome if the leader is replaced before it responds. This is needed because a network
+    /// partition causes no error.
     pub(super) async fn with_leader<T, F>(
         &self,
         late: impl Fn() -> Result<Attempt<T>, RaftError>,
@@ -212,13 +212,14 @@ impl RaftHandle {
                     return Ok(done);
                 }
             }
-            // Whichever is first: news of the consensus, or the back-off. A closed channel ends in the deadline.
+            // Wait for a leader change or the backoff, whichever comes first. If the channel is closed, the deadline
+            // ends the loop.
             let _news = timeout(backoff.step().min(left), leaders.changed()).await;
         }
     }
 
-    /// Waits until another node than `asked` leads, and then a moment for the answer that may be on its way. This node
-    /// answers itself whatever happens to its leadership.
+    /// Waits until `leader_id` has been replaced as leader, plus a grace period for a response in flight.
+    /// Never returns if `leader_id` is this node, because a local request always completes.
     async fn replaced(&self, asked: NodeId) {
         if asked == self.node_id() {
             std::future::pending::<()>().await;
@@ -230,8 +231,9 @@ impl RaftHandle {
         tokio::time::sleep(self.peers().request_timeout(asked, LATE_ANSWER)).await;
     }
 
-    /// Proposes at whoever leads by what the others say: for a node that the leader does not reach, since it has moved.
-    /// Does not wait until it is applied here.
+    /// Proposes a command to the leader that the other members name. This is for a node that has changed its address,
+    /// and so receives nothing from the leader.
+    /// Does not wait until the command is applied locally.
     pub(crate) async fn propose_by_hearsay(&self, command: &Command) -> Result<(), RaftError> {
         let peers = &self.inner.peers;
         for node in peers.urls().into_keys() {
@@ -247,13 +249,14 @@ impl RaftHandle {
         Err(RaftError::NoLeader)
     }
 
-    /// How many proposals of this node are under way, and failed.
+    /// Counters of this node's pending and failed proposals.
     #[must_use]
     pub fn proposals(&self) -> &Proposals {
         &self.inner.proposals
     }
 
-    /// Looks at this node's state as it is. Holds nobody up; what takes long belongs off the runtime's threads all the same.
+    /// Runs `f` on the local state, which may lag behind the leader. It blocks no writer, but slow work still belongs
+    /// on a blocking thread.
     pub fn read<R>(&self, f: impl FnOnce(&Machine) -> R) -> R {
         self.inner.consensus.read(f)
     }
@@ -276,54 +279,54 @@ impl RaftHandle {
         self.inner.catalog.value()
     }
 
-    /// A look at the catalog without a copy of it, for what each request asks. Changes wait meanwhile.
+    /// Runs `f` on the catalog without cloning it, for per-request lookups. Catalog updates block until it returns.
     pub fn with_catalog<R>(&self, look: impl FnOnce(&Catalog) -> R) -> R {
         self.inner.catalog.look(look)
     }
 
-    /// The catalog as it changes.
+    /// Subscribes to the catalog.
     #[must_use]
     pub fn watch_catalog(&self) -> watch::Receiver<Catalog> {
         self.inner.catalog.clone()
     }
 
-    /// The consensus' status now.
+    /// The current Raft status.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
         self.inner.consensus.status()
     }
 
-    /// The room on this node's disk.
+    /// The disk space available to this node.
     #[must_use]
     pub fn space(&self) -> Space {
         self.inner.consensus.space()
     }
 
-    /// The consensus' status as it changes.
+    /// Subscribes to the Raft status.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<RaftStatus> {
         self.inner.consensus.watch_status()
     }
 
-    /// The term that this node knows of.
+    /// The latest Raft term that this node has seen.
     #[must_use]
     pub fn term(&self) -> u64 {
         self.inner.consensus.leadership().1
     }
 
-    /// The leader that this node knows of, as it changes.
+    /// Subscribes to the leader's id, as far as this node knows it.
     #[must_use]
     pub fn watch_leader(&self) -> watch::Receiver<Option<NodeId>> {
         self.inner.consensus.watch_leader()
     }
 
-    /// Whether this node leads, and heard a majority of late.
+    /// Whether this node is the leader and has recently heard from a majority.
     #[must_use]
     pub fn leads(&self) -> bool {
         self.inner.consensus.leads()
     }
 
-    /// On the leader: hands leadership to `target`, or to whom it fits best; who leads then.
+    /// Transfers leadership from this node to `target`, or to the best candidate. Returns the new leader.
     ///
     /// # Errors
     /// [`RaftError`].
@@ -331,33 +334,34 @@ impl RaftHandle {
         Box::pin(async move { Ok(self.inner.consensus.hand_over(target, limit).await?) })
     }
 
-    /// This node.
+    /// This node's id.
     #[must_use]
     pub fn node_id(&self) -> NodeId {
         self.inner.identity.node_id
     }
 
-    /// Whether a node was removed, and the consensus has let go of it: until then its calls are needed.
+    /// Whether `node` was removed from both the member list and the Raft membership. Until then, its RPCs are still
+    /// needed.
     #[must_use]
     pub fn is_gone(&self, node: NodeId) -> bool {
         let knows = || self.inner.consensus.watch_status().look(|status| status.addresses.contains_key(&node));
         self.read(|machine| machine.was_removed(node)) && !knows()
     }
 
-    /// The cluster.
+    /// The cluster's id.
     #[must_use]
     pub fn cluster_id(&self) -> ClusterId {
         self.inner.identity.cluster_id
     }
 
-    /// The lease that this node's origins hang on; kept alive for as long as the node can reach the leader.
-    /// `None` while there is none (no leader yet, or it ran out and a new one is being granted).
+    /// The lease to which this node's origins are attached. It stays alive while the node can reach the leader.
+    /// `None` before there is a leader, and while an expired lease is being replaced.
     #[must_use]
     pub fn node_lease(&self) -> Option<LeaseId> {
         self.inner.lease.value()
     }
 
-    /// [`RaftHandle::node_lease`] as it changes: a holder whose lease is lost must stop.
+    /// Subscribes to [`RaftHandle::node_lease`]. A task that holds a claim must stop when its lease is lost.
     #[must_use]
     pub fn watch_node_lease(&self) -> watch::Receiver<Option<LeaseId>> {
         self.inner.lease.subscribe()
@@ -367,29 +371,29 @@ impl RaftHandle {
         self.inner.lease.send_if_modified(|old| std::mem::replace(old, lease) != lease);
     }
 
-    /// The consensus itself, for the peer service and the reconciler.
+    /// The underlying Raft instance, for the peer service and the reconciler.
     #[must_use]
     pub fn consensus(&self) -> &Consensus {
         &self.inner.consensus
     }
 
-    /// Who counts the leases' time; never locked across an await.
+    /// The lease timers. Never hold the guard across an await.
     pub(super) fn leases(&self) -> std::sync::MutexGuard<'_, LeaseKeeper> {
-        self.inner.leases.lock().expect("nothing panics while it holds the leases")
+        self.inner.leases.lock().expect("the lease lock is not poisoned")
     }
 
-    /// Who counts the tokens' time; never locked across an await.
+    /// The token timers. Never hold the guard across an await.
     pub(super) fn tokens(&self) -> std::sync::MutexGuard<'_, TokenKeeper> {
-        self.inner.tokens.lock().expect("nothing panics while it holds the tokens")
+        self.inner.tokens.lock().expect("the token lock is not poisoned")
     }
 
-    /// What all nodes share, as it is in force here now.
+    /// The cluster settings currently in effect on this node.
     #[must_use]
     pub fn settings(&self) -> Arc<ClusterSettings> {
         Arc::new(ClusterSettings::of(&self.catalog().settings, &self.inner.given))
     }
 
-    /// What this node's options say of it.
+    /// The cluster settings given in this node's options.
     #[must_use]
     pub fn given(&self) -> &Settings {
         &self.inner.given
@@ -405,7 +409,7 @@ impl RaftHandle {
         &self.inner.peers
     }
 
-    /// How long this node has run, in milliseconds, by the consensus' clock.
+    /// This node's uptime in milliseconds, on the consensus clock.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.consensus.now_ms().saturating_sub(self.inner.began_ms)
@@ -419,3 +423,5 @@ impl RaftHandle {
         Ok(self.inner.consensus.wait_applied(index, timeout).await?)
     }
 }
+
+//~ LATE_ANSWER>LATE_RESPONSE_GRACE given>configured_settings began_ms>started_ms Again>Retry late>on_replaced left>remaining asked>leader_id propose_by_hearsay>propose_via_members look>f leads>is_leader hand_over>transfer_leadership is_gone>is_removed knows>in_raft_membership ended>outcome _news>_changed

@@ -1,4 +1,4 @@
-//! The time of leases, asked of whichever node leads.
+//! Renews leases and reports their remaining time. Only the leader keeps lease timers.
 
 use std::time::Duration;
 
@@ -9,34 +9,35 @@ use autoradio_store::ConsensusError;
 use super::{RaftError, RaftHandle, forward, handle::Attempt};
 use futures_util::future::BoxFuture;
 
-/// How long a majority may take to say that this node leads.
+/// Timeout for a majority to confirm this node's leadership.
 const VOUCH_LIMIT: Duration = Duration::from_secs(1);
 
 impl RaftHandle {
-    /// Gives a lease its full time anew; its time to live in seconds, 0 where there is no such lease.
+    /// Resets a lease's timer. Returns its TTL in seconds, or 0 if the lease does not exist.
     ///
     /// # Errors
-    /// `NotLeader` where this node does not lead for sure.
+    /// `NotLeader` unless this node's leadership is confirmed.
     pub async fn keep_lease(&self, id: LeaseId) -> Result<i64, ConsensusError> {
         Ok(self.ask_keeper(id, LeaseKeeper::keep).await?.unwrap_or(0))
     }
 
-    /// What is left of a lease's time, in milliseconds, by this node's clock; `None` where there is no such lease.
+    /// A lease's remaining time in milliseconds, by this node's clock. `None` if the lease does not exist.
     ///
     /// # Errors
-    /// `NotLeader` where this node does not lead for sure.
+    /// `NotLeader` unless this node's leadership is confirmed.
     pub async fn lease_left(&self, id: LeaseId) -> Result<Option<u64>, ConsensusError> {
         self.ask_keeper(id, LeaseKeeper::remaining_ms).await
     }
 
-    /// Asks the keeper of a lease's time, as the leader of the moment.
+    /// Runs `query` on the lease timers, provided that a majority confirms this node's leadership.
     async fn ask_keeper<T>(
         &self,
         id: LeaseId,
         ask: impl Fn(&mut LeaseKeeper, u64, LeaseInfo) -> Option<T>,
     ) -> Result<Option<T>, ConsensusError> {
         let answer = || {
-            // Who cannot lead at this moment, since its disk hangs, says nothing: that there is no such lease would be believed.
+            // A leader that cannot act, for example because its disk hangs, must return an error. The client would
+            // trust a "lease not found".
             let term = self.leading_term().ok_or(ConsensusError::NotLeader { leader: None })?;
             let Some(lease) = self.read(|machine| machine.lease(id)) else { return Ok(None) };
             let now_ms = self.now_ms();
@@ -47,7 +48,7 @@ impl RaftHandle {
         self.consensus().vouch(self.peers().consensus_timeout(VOUCH_LIMIT), answer).await?
     }
 
-    /// Whether this node leads, and a lease's time is up by its own count at this moment.
+    /// Whether this node is the leader and the lease's timer has expired.
     pub(super) fn has_run_out(&self, id: LeaseId) -> bool {
         let (Some(term), Some(lease)) = (self.leading_term(), self.read(|machine| machine.lease(id))) else {
             return false;
@@ -58,7 +59,7 @@ impl RaftHandle {
         keeper.remaining_ms(now_ms, lease).is_none()
     }
 
-    /// Brings the keeper up to date; the leases that have run out.
+    /// Synchronises the timers with the stored leases, and returns the expired leases.
     pub(super) fn sync_leases(&self) -> Vec<LeaseId> {
         let (term, leases, now_ms) = (self.leading_term(), self.read(Machine::leases), self.now_ms());
         let mut keeper = self.leases();
@@ -67,7 +68,7 @@ impl RaftHandle {
         keeper.expired(now_ms)
     }
 
-    /// The term in which this node leads.
+    /// The current term, if this node is the leader.
     fn leading_term(&self) -> Option<u64> {
         self.leads().then(|| self.term())
     }
@@ -105,7 +106,7 @@ impl RaftHandle {
     }
 }
 
-/// A lease's time can always be asked of the next leader.
+/// Lease requests are always safe to retry with the next leader.
 fn again<T>() -> Result<Attempt<T>, RaftError> {
     Ok(Attempt::Again)
 }
@@ -119,3 +120,5 @@ fn here<T>(answer: Result<T, ConsensusError>) -> Result<Attempt<T>, RaftError> {
         Err(error) => Err(error.into()),
     }
 }
+
+//~ VOUCH_LIMIT>CONFIRM_TIMEOUT keep_lease>renew_lease keep_lease_anywhere>renew_lease_via_leader lease_left>lease_remaining_ms lease_left_anywhere>lease_remaining_ms_via_leader ask_keeper>query_timers ask>query has_run_out>is_lease_expired again>retry here>local_attempt answer#0>respond answer#2>result left>remaining

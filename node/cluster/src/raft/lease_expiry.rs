@@ -1,4 +1,4 @@
-//! The leader's task that revokes leases whose time is up.
+//! The leader's task that revokes expired leases.
 
 use std::time::Duration;
 
@@ -9,32 +9,33 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
 
-/// How often leases are looked through: a lease outlives its time by at most this and a proposal.
+/// A lease outlives its TTL by at most this interval plus one proposal.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Leases revoked per tick at most, so that a thousand that run out together do not crowd out other proposals.
+/// Limits revocations per tick, so that a thousand leases that expire together do not starve other proposals.
 const REVOKES_PER_TICK: usize = 64;
 
-/// Revokes leases whose time is up while this node leads, until `stop`.
+/// Revokes expired leases while this node is the leader, until `stop`.
 pub fn keep_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while stop.run_until_cancelled(tick.tick()).await.is_some() {
             for id in raft.sync_leases().into_iter().take(REVOKES_PER_TICK) {
-                // Those before it took their time. Another leader counts anew, and decides for itself: it is not asked to.
+                // Check again, because the earlier revocations took time. Never forward a revocation: a new leader
+                // restarts all timers.
                 if !raft.has_run_out(id) {
                     continue;
                 }
                 let revoke = raft.propose_as_leader(Command::LeaseRevoke { id });
                 match stop.run_until_cancelled(revoke).await {
                     None => return,
-                    Some(Ok(_)) => tracing::info!(lease = id, "lease has run out"),
+                    Some(Ok(_)) => tracing::info!(lease = id, "lease expired"),
                     Some(Err(RaftError::Consensus(ConsensusError::NotLeader { .. }))) => break,
-                    // Revoked by its owner in the same moment.
+                    // The owner revoked the lease at the same time.
                     Some(Err(error)) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {}
                     Some(Err(error)) => {
-                        tracing::warn!(lease = id, %error, "lease has run out but could not be revoked; trying again");
+                        tracing::warn!(lease = id, %error, "cannot revoke an expired lease; retrying");
                         break;
                     }
                 }
@@ -42,3 +43,5 @@ pub fn keep_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stat
         }
     })
 }
+
+//~ keep_leases>expire_leases TICK>POLL_INTERVAL

@@ -1,4 +1,5 @@
-//! The replicated state as the daemon sees it: proposals and reads from any node, with forwarding to the leader.
+//! Access to the replicated state: proposals and reads from any node, with forwarding to the leader. Start with
+//! [`RaftHandle`].
 
 mod authenticate;
 mod authorised;

@@ -1,4 +1,4 @@
-//! The node's own lease: what its origins hang on, so that they go when it does.
+//! The node's own lease. Its origins are attached to the lease, so they are deleted when the node dies.
 
 use std::time::Duration;
 
@@ -10,23 +10,22 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle, forward};
 
-/// Time to live of a node's lease, in seconds: long enough for an election and a slow disk; takers need not wait for
-/// it, as a dead holder is overtaken at once.
+/// TTL of a node's lease. It is long enough for an election and a slow disk. It does not delay failover, because
+/// another node can take over from a dead holder at once.
 const TTL_S: i64 = 10;
 
-/// How often the lease is kept alive: four tries may fail before it runs out.
+/// With this interval, four renewals can fail before the lease expires.
 const KEEP_EVERY: Duration = Duration::from_secs(2);
 
-/// The same after a try that failed.
+/// Delay before retrying a failed renewal.
 const KEEP_AGAIN: Duration = Duration::from_millis(500);
 
-/// How long one try may take.
 const KEEP_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// How long stopping waits for the lease's revocation; it runs out by itself otherwise.
+/// How long shutdown waits for the lease to be revoked. After that, the lease is left to expire.
 const REVOKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Holds a lease for this node until `stop`: grants it, keeps it alive, grants another when it was lost.
+/// Obtains a lease for this node and renews it until `stop`. A lost lease is replaced.
 pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
@@ -45,7 +44,7 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
                         }
                         return;
                     }
-                    tracing::warn!(lease = id, "this node's lease is lost; asking for another");
+                    tracing::warn!(lease = id, "this node lost its lease; requesting a new one");
                 }
                 Err(error) => {
                     tracing::debug!(%error, "no lease for this node yet");
@@ -59,8 +58,8 @@ pub fn hold_node_lease(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'
 }
 
 impl RaftHandle {
-    /// Lets this node's lease run out when the node stops, instead of revoking it: its mounts stay on air until its next process
-    /// has claimed them.
+    /// Leaves this node's lease to expire at shutdown instead of revoking it. The node's mounts then stay on air until
+    /// its next process has claimed them.
     pub fn abandon_node_lease(&self) {
         self.set_node_lease(None);
     }
@@ -72,15 +71,16 @@ async fn grant(raft: &RaftHandle) -> Result<LeaseId, RaftError> {
         Response::Lease { id, .. } => Ok(id),
         other => Err(RaftError::Forward {
             leader: raft.status().leader.unwrap_or(0),
-            reason: format!("it answered a lease grant with {other:?}"),
+            reason: format!("unexpected response to a lease grant: {other:?}"),
         }),
     }
 }
 
-/// Keeps the lease alive; returns when a leader says that there is none any more.
+/// Renews the lease until a leader reports that it no longer exists.
 ///
-/// Nothing else ends it. Leases are revoked by who leads, and a new leader gives each its full time: what hangs on this one stands
-/// while nobody leads, or while this node hears nobody. If it is revoked meanwhile, that is learned with the next leader.
+/// Errors do not end the loop. Only a leader revokes leases, and a new leader restarts every timer, so the claims on
+/// this lease stay valid while there is no leader.
+/// If the lease is revoked while this node is partitioned, the node finds out when it next reaches a leader.
 async fn keep(raft: &RaftHandle, id: LeaseId) {
     let mut leaders = raft.watch_leader();
     loop {
@@ -89,11 +89,11 @@ async fn keep(raft: &RaftHandle, id: LeaseId) {
             Ok(ttl_s) if ttl_s > 0 => KEEP_EVERY,
             Ok(_) => return,
             Err(error) => {
-                tracing::debug!(lease = id, %error, "this node's lease could not be kept alive");
+                tracing::debug!(lease = id, %error, "cannot renew this node's lease");
                 KEEP_AGAIN
             }
         };
-        // Who leads anew is asked at once.
+        // Renew at once when the leader changes.
         if let Ok(Err(_)) = timeout(next, leaders.changed()).await {
             sleep(next).await;
         }
@@ -113,7 +113,9 @@ async fn keep_once(raft: &RaftHandle, id: LeaseId) -> Result<i64, RaftError> {
 async fn revoke(raft: &RaftHandle, id: LeaseId) {
     match timeout(raft.peers().consensus_timeout(REVOKE_TIMEOUT), raft.propose(Command::LeaseRevoke { id })).await {
         Ok(Ok(_)) => {}
-        Ok(Err(error)) => tracing::info!(lease = id, %error, "this node's lease was left to run out"),
-        Err(_) => tracing::info!(lease = id, "this node's lease was left to run out: no answer in time"),
+        Ok(Err(error)) => tracing::info!(lease = id, %error, "cannot revoke this node's lease; leaving it to expire"),
+        Err(_) => tracing::info!(lease = id, "revoking this node's lease timed out; leaving it to expire"),
     }
 }
+
+//~ KEEP_EVERY>RENEW_INTERVAL KEEP_AGAIN>RENEW_RETRY_DELAY KEEP_TIMEOUT>RENEW_TIMEOUT keep>renew_until_lost keep_once>renew

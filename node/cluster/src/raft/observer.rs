@@ -1,4 +1,4 @@
-//! What follows from applied entries: a new catalog for the view, and (with the etcd API) watch events.
+//! Reacts to applied log entries: publishes the new catalog and passes events on to watchers.
 
 use std::sync::Arc;
 
@@ -7,15 +7,15 @@ use autoradio_store::Observer;
 
 use super::ClaimTable;
 
-/// Is told of every applied batch besides the catalog. The place of the etcd API's watch hub. Must not block.
+/// Receives every applied batch of entries. The etcd API's watch hub implements it. Implementations must not block.
 pub trait AppliedSink: Send + Sync + 'static {
-    /// Events of entries up to `index`, in order.
+    /// Called with the events of the entries up to `index`, in order.
     fn applied(&self, machine: &Machine, index: LogIndex, events: &[Event]);
-    /// The state was replaced whole.
+    /// Called after a snapshot has replaced the whole state.
     fn restored(&self, machine: &Machine, index: LogIndex);
 }
 
-/// Publishes each new catalog, and passes on to the sinks.
+/// Publishes each new catalog and notifies the sinks.
 pub struct CatalogObserver {
     claims: ClaimTable,
     sinks: Vec<Arc<dyn AppliedSink>>,
@@ -28,7 +28,7 @@ impl CatalogObserver {
         Arc::new(Self { claims, sinks })
     }
 
-    /// Publishes the catalog as `machine` has it now.
+    /// Publishes the current catalog of `machine`.
     pub fn publish(&self, machine: &Machine) {
         self.claims.set_stored(machine.catalog());
     }

@@ -1,29 +1,30 @@
-//! Counts what this node proposes.
+//! Metrics on this node's proposals.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::RaftError;
 
-/// Counts what this node proposes.
+/// Counts this node's pending and failed proposals.
 #[derive(Debug, Default)]
 pub struct Proposals {
     pending: AtomicU64,
     failed: AtomicU64,
 }
 
-/// One that is under way, until it is dropped.
+/// Guard that counts a proposal as pending until it is dropped.
 pub(super) struct Pending<'a> {
     proposals: &'a Proposals,
 }
 
 impl Proposals {
-    /// Those under way.
+    /// The number of proposals in flight.
     #[must_use]
     pub fn pending(&self) -> u64 {
         self.pending.load(Relaxed)
     }
 
-    /// Those that failed since start. What the machine refused was carried out: that is none.
+    /// The number of failed proposals since startup. A rejection by the state machine does not count, because the entry
+    /// was applied.
     #[must_use]
     pub fn failed(&self) -> u64 {
         self.failed.load(Relaxed)
@@ -70,3 +71,5 @@ mod tests {
         assert_eq!((proposals.pending(), proposals.failed()), (0, 1));
     }
 }
+
+//~ Proposals>ProposalCounters Pending>PendingGuard a_refusal_is_no_failure_and_what_is_given_up_is_not_pending>rejection_is_not_a_failure_and_dropped_proposal_is_not_pending

@@ -1,5 +1,7 @@
-//! Linearizable reads of one node ask the leader together: one round is under way, and all who come meanwhile share the
-//! next one. A follower so asks once for hundreds of readers, and the leader's heartbeats serve all nodes.
+//! Batches a node's linearizable reads. One read index request is in flight at a time, and all readers that arrive
+//! meanwhile share the next one.
+//! A follower thus sends one request for hundreds of readers, and one round of the leader's heartbeats serves all
+//! nodes.
 
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
@@ -9,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{RaftError, RaftHandle};
 
-/// Readers that may wait at once: more than a node has connections; those beyond wait for a place.
+/// Capacity of the queue of readers. It exceeds a node's connection limit; further readers wait for a slot.
 const WAITERS_MAX: usize = 65_536;
 
 fn broken() -> RaftError {
@@ -18,30 +20,30 @@ fn broken() -> RaftError {
 
 type Answer = Result<(), Arc<RaftError>>;
 
-/// The way into the next round. The task behind it ends with the last handle.
+/// Queues readers for the next round. The background task ends when the last `RaftHandle` is dropped.
 pub(super) struct Reads {
     waiters: mpsc::Sender<oneshot::Sender<Answer>>,
 }
 
 impl Reads {
-    /// `handle` gives the handle that the rounds go by, for as long as there is one.
+    /// Starts the background task. `handle` returns `None` once the `RaftHandle` has been dropped.
     pub(super) fn start(handle: impl Fn() -> Option<RaftHandle> + Send + 'static) -> Self {
         let (waiters, mut receiver) = mpsc::channel::<oneshot::Sender<Answer>>(WAITERS_MAX);
         tokio::spawn(async move {
             while let Some(first) = receiver.recv().await {
-                // Those that are ready to ask, too, have their turn first: the first of a burst would go alone, and the
-                // others wait until it is back.
+                // Let other ready readers queue up first. Otherwise the first reader of a burst gets a round to itself,
+                // and the rest wait for it.
                 tokio::task::yield_now().await;
                 let mut waiting = vec![first];
                 while let Ok(next) = receiver.try_recv() {
                     waiting.push(next);
                 }
                 let Some(raft) = handle() else { return };
-                // A panic is this round's failure, and not that of all that come.
+                // A panic must fail only this round, not all later reads.
                 let ended = AssertUnwindSafe(raft.read_round()).catch_unwind().await;
                 let answer = ended.unwrap_or_else(|_| Err(broken())).map_err(Arc::new);
                 for waiter in waiting {
-                    // Who does not wait any more needs no answer.
+                    // The reader may have stopped waiting.
                     drop(waiter.send(answer.clone()));
                 }
             }
@@ -49,10 +51,10 @@ impl Reads {
         Self { waiters }
     }
 
-    /// Waits until what this node has may be read.
+    /// Waits until a read of the local state is linearizable.
     pub(super) async fn pass(&self, limit: Duration) -> Result<(), RaftError> {
         let (sender, receiver) = oneshot::channel();
-        let stopped = || RaftError::from(ConsensusError::Stopped("reads are not served any more".into()));
+        let stopped = || RaftError::from(ConsensusError::Stopped("reads are no longer served".into()));
         let wait = async {
             self.waiters.send(sender).await.map_err(|_| stopped())?;
             receiver.await.map_err(|_| stopped())?.map_err(|shared| shared.copy())
@@ -60,3 +62,5 @@ impl Reads {
         tokio::time::timeout(limit, wait).await.map_err(|_| RaftError::NoLeader)?
     }
 }
+
+//~ Reads>ReadBatcher Answer>RoundResult answer>result broken>panicked pass>barrier ended>outcome

@@ -1,5 +1,6 @@
-//! What all nodes share, from this node's side: a new cluster decides it; in one that never did, since an earlier version
-//! founded it, the first leader that was given options writes them down once.
+//! Initialises the cluster settings in the store. A new cluster stores them when it is created.
+//! A cluster created by an earlier version has none stored, so the first leader that has such options stores its own,
+//! once.
 
 use std::time::Duration;
 
@@ -13,10 +14,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
 
-/// How long the founder of a cluster is given to decide all settings at once, before what is open is taken for undecided.
+/// How long the node that creates a cluster has to store all settings, before a leader treats missing ones as unset.
 const FOUNDERS_TIME: Duration = Duration::from_secs(1);
 
-/// Writes settings that were never decided. Where another decided one of them meanwhile, nothing is written.
+/// Stores settings that have never been set. Writes nothing if any of them has been set in the meantime.
 ///
 /// # Errors
 /// [`RaftError`].
@@ -40,8 +41,8 @@ pub fn decide<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFuture<'a,
     })
 }
 
-/// Says where this node was given something else than counts, and writes down as the leader what was never decided, until
-/// `stop`.
+/// Warns about options that differ from the stored settings, until `stop`. On the leader, it also stores the options
+/// whose settings are still unset.
 pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut catalog, mut status) = (raft.watch_catalog(), raft.watch_status());
@@ -55,7 +56,7 @@ pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'st
             }
             told = differing;
             let open = undecided(&kept, raft.given());
-            // Before the cluster is begun, its founder decides all.
+            // The node that creates the cluster stores all settings, so wait until the cluster exists.
             let is_begun = raft.read(|machine| machine.cluster_id()).is_some();
             if !open.is_empty() && is_begun && raft.leads() {
                 if !std::mem::replace(&mut is_old, true) {
@@ -69,12 +70,12 @@ pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'st
                     Ok(()) => {
                         tracing::info!(
                             ?open,
-                            "this cluster's settings are kept by itself now: see radioctl cluster show"
+                            "stored this node's options as cluster settings; see radioctl cluster show"
                         );
                         backoff.reset();
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "the cluster's settings could not be written yet; trying again")
+                        tracing::warn!(%error, "cannot store the cluster settings; retrying")
                     }
                 }
                 if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {
@@ -91,3 +92,5 @@ pub fn keep_settings(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'st
         }
     })
 }
+
+//~ FOUNDERS_TIME>BOOTSTRAP_GRACE decide>init_settings keep_settings>reconcile_settings told>logged is_old>grace_elapsed kept>stored is_begun>is_initialised waits>awaits_leadership

@@ -1,4 +1,4 @@
-//! The task that tells which tokens are used, and on the leader ends those that are not.
+//! The task that reports token use to the cluster and, on the leader, expires idle tokens.
 
 use std::time::Duration;
 
@@ -8,14 +8,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle, token_idle_time::Found};
 
-/// The longest between two looks: a token's time is minutes.
+/// The longest poll interval. Token TTLs are normally minutes.
 const TICK_MAX: Duration = Duration::from_secs(10);
-/// The shortest, for times that only tests have.
+/// The shortest poll interval. Only tests use TTLs short enough to reach it.
 const TICK_MIN: Duration = Duration::from_millis(100);
-/// Looks in a token's time.
 const LOOKS: u32 = 20;
 
-/// Keeps the tokens' time until `stop`; they end when they were not used for `ttl`.
+/// Expires tokens that have been idle for `ttl`, until `stop`.
 pub fn keep_tokens(raft: RaftHandle, ttl: Duration, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut tick = tokio::time::interval((ttl / LOOKS).clamp(TICK_MIN, TICK_MAX));
@@ -31,7 +30,7 @@ pub fn keep_tokens(raft: RaftHandle, ttl: Duration, stop: CancellationToken) -> 
                     raft.propose(Command::Auth(AuthCommand::TokensUsed { tokens: used })).await?;
                 }
                 if !expired.is_empty() {
-                    // Another leader has heard of other uses.
+                    // Do not forward this: another leader has its own timers and may have seen later uses.
                     raft.propose_as_leader(Command::Auth(AuthCommand::TokensExpired { tokens: expired })).await?;
                 }
                 Ok::<_, RaftError>(())
@@ -39,8 +38,10 @@ pub fn keep_tokens(raft: RaftHandle, ttl: Duration, stop: CancellationToken) -> 
             match stop.run_until_cancelled(told).await {
                 None => return,
                 Some(Ok(())) => {}
-                Some(Err(error)) => tracing::debug!(%error, "tokens' uses could not be told; trying again"),
+                Some(Err(error)) => tracing::debug!(%error, "cannot report token use or expiry; retrying"),
             }
         }
     })
 }
+
+//~ LOOKS>POLLS_PER_TTL keep_tokens>expire_tokens told>proposals

@@ -1,35 +1,36 @@
-//! The time of tokens. Pure: the caller says what time it is.
+//! Idle timers for auth tokens. This module does no IO: the caller passes in the time.
 //!
-//! A token ends when it was not used for a while, at any node. Each node remembers what was used at it, and tells the
-//! cluster when some time has passed since it was told last; the leader counts the time since then by its own clock. So
-//! no clocks are compared, and a new leader gives every token its full time anew, as with leases.
+//! A token expires when no node has seen it used for its TTL. Each node records local uses and periodically reports
+//! them through the log.
+//! The leader measures the time since the last report on its own clock, so clocks are never compared. As with leases, a
+//! new leader restarts every timer.
 
 use std::collections::BTreeMap;
 
 use autoradio_machine::{LogIndex, TokenHash};
 
-/// Uses are told once in so many parts of a token's time: it then ends at most that much later than it should.
+/// Use is reported at most this many times per TTL. A token may therefore outlive its TTL by that fraction.
 const PARTS: u64 = 4;
 
-/// Uses remembered between two looks; who uses more tokens at one node tells of the rest the next time.
+/// Maximum number of used tokens recorded between polls. Further tokens are recorded at a later use.
 const USES_MAX: usize = 10_000;
 
-/// What a look at the tokens found.
+/// The actions that one poll of the timers calls for.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Found {
-    /// Those whose use is to be told.
+    /// The tokens whose use must be reported.
     pub used: Vec<TokenHash>,
-    /// On the leader: those whose time is up, with what they were last touched at.
+    /// On the leader, the expired tokens, each with the log index of its last reported use.
     pub expired: Vec<(TokenHash, LogIndex)>,
 }
 
-/// When each token was touched, by this node's clock, and which were used here since.
+/// Tracks when each token's use was last reported, by this node's clock, and which tokens were used here since.
 #[derive(Debug, Default)]
 pub struct TokenKeeper {
     leading: bool,
     seen: BTreeMap<TokenHash, Seen>,
     used: BTreeMap<TokenHash, u64>,
-    /// Calls that are open here, by the token that they were begun with: it is in use for as long.
+    /// The number of open streaming RPCs per token. A token is in use while it has any.
     open: BTreeMap<TokenHash, usize>,
 }
 
@@ -40,19 +41,19 @@ struct Seen {
 }
 
 impl TokenKeeper {
-    /// A token was used here.
+    /// Records a use of `token` on this node.
     pub fn used(&mut self, now_ms: u64, token: TokenHash) {
         if self.used.len() < USES_MAX || self.used.contains_key(&token) {
             self.used.insert(token, now_ms);
         }
     }
 
-    /// A call was begun with a token, and stays open.
+    /// Records that a streaming RPC was opened with `token`.
     pub fn opened(&mut self, token: TokenHash) {
         *self.open.entry(token).or_default() += 1;
     }
 
-    /// Such a call has ended.
+    /// Records that a streaming RPC with `token` has ended.
     pub fn closed(&mut self, token: &TokenHash) {
         if let Some(calls) = self.open.get_mut(token) {
             *calls -= 1;
@@ -62,7 +63,7 @@ impl TokenKeeper {
         }
     }
 
-    /// Follows the machine's tokens and this node's role.
+    /// Updates the timers from the stored `tokens` and this node's role, and returns the actions that are due.
     pub fn look(&mut self, now_ms: u64, ttl_ms: u64, leading: bool, tokens: &[(TokenHash, LogIndex)]) -> Found {
         if leading && !self.leading {
             self.seen.clear();
@@ -83,7 +84,7 @@ impl TokenKeeper {
             }
         }
         self.seen = next;
-        // Uses before the last touch, and of tokens that are gone, matter no more.
+        // Drop uses that have been reported, and those of deleted tokens.
         self.used.retain(|hash, used| self.seen.get(hash).is_some_and(|seen| *used >= seen.at_ms));
         found
     }
@@ -102,11 +103,11 @@ mod tests {
         let tokens = [(A, 5), (B, 6)];
         assert_eq!(leader.look(0, 1_000, true, &tokens), Found::default());
         assert_eq!(other.look(7_000, 1_000, false, &tokens), Found::default());
-        // Used at the other node, which tells of it after a quarter of the time.
+        // The follower sees a use, and reports it after a quarter of the TTL.
         other.used(7_100, A);
         assert_eq!(other.look(7_200, 1_000, false, &tokens), Found::default());
         assert_eq!(other.look(7_250, 1_000, false, &tokens).used, [A]);
-        // That is applied, and the leader counts anew.
+        // Once the report is applied, the leader restarts the timer.
         let told = [(A, 9), (B, 6)];
         assert_eq!(leader.look(300, 1_000, true, &told), Found::default());
         assert_eq!(leader.look(1_250, 1_000, true, &told).expired, [(B, 6)]);
@@ -149,3 +150,5 @@ mod tests {
         assert!(keeper.open.is_empty());
     }
 }
+
+//~ PARTS>REPORTS_PER_TTL Found>TokenActions found>actions TokenKeeper>TokenTimers keeper>timers Seen>Timer used#2>record_use look>poll told>reported what_is_not_used_ends_on_the_leader_and_what_is_used_anywhere_lives>leader_expires_only_tokens_that_no_node_uses a_new_leader_gives_full_time_anew_and_gone_tokens_are_forgotten>new_leader_restarts_timers_and_deleted_tokens_are_dropped a_use_on_the_leader_that_is_not_told_yet_keeps_it>unreported_use_on_the_leader_prevents_expiry

@@ -1,4 +1,4 @@
-//! The consensus' RPCs, over tonic.
+//! The Raft transport over tonic.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use tonic::{Code, Status};
 
 use crate::peer::{PeerError, Peers};
 
-/// The largest payload that goes where pulses go: 50 ms of a line of 10 Mbit/s.
+/// The largest payload sent on the control connection, which also carries heartbeats. It takes 50 ms at 10 Mbit/s.
 const URGENT_BYTES_MAX: usize = 64 * 1024;
 
-/// Sends the consensus' RPCs by `Peer.Raft`.
+/// Sends Raft RPCs through `Peer.Raft`.
 pub struct PeerTransport {
     peers: Peers,
 }
 
 impl PeerTransport {
-    /// Over these connections.
+    /// A transport that uses the connections in `peers`.
     #[must_use]
     pub fn new(peers: Peers) -> Self {
         Self { peers }
@@ -37,7 +37,7 @@ impl PeerTransport {
         let unreachable = |reason: String| TransportError::Unreachable { target, reason };
         let request = RaftRequest { kind: u32::from(kind as u8), payload };
         let call = async {
-            // What is large must not stand in front of the leader's pulses.
+            // Large payloads use the data connection, so that they do not delay heartbeats.
             if matches!(kind, RpcKind::Snapshot | RpcKind::Fetch) || request.payload.len() > URGENT_BYTES_MAX {
                 let mut client = self.peers.client_at(target, addr).map_err(|e| unusable(&e))?;
                 return Ok(client.raft(request).await?.into_inner());
@@ -75,3 +75,5 @@ impl Transport for PeerTransport {
         self.peers.round_trip(target).min(ROUND_TRIP_MAX)
     }
 }
+
+//~ URGENT_BYTES_MAX>CONTROL_BYTES_MAX

@@ -1,5 +1,5 @@
-//! What somebody writes below `autoradio/`, by whatever way: checked before it is proposed, since `apply` takes it as it comes. What
-//! checking a password's hash may cost is bounded: every source that logs in has it checked.
+//! Validates writes below `autoradio/` before they are proposed, because `apply` accepts any value.
+//! It also limits the cost of password hashes, which are verified at every source login.
 
 use autoradio_machine::{Command, MOUNTS_PREFIX, Machine, PutRequest, Refusal};
 use serde::Deserialize;
@@ -11,7 +11,7 @@ struct Written {
     password_hash: String,
 }
 
-/// Refuses a command that would write what no node makes anything of, or a hash that is not checked here.
+/// Rejects a command that would store an invalid value, or a password hash that nodes would refuse to verify.
 pub(super) fn check(machine: &Machine, command: &Command) -> Result<(), Refusal> {
     machine.check_values(command)?;
     command.each_put(&mut check_put)
@@ -21,7 +21,7 @@ fn check_put(put: &PutRequest) -> Result<(), Refusal> {
     if !put.key.starts_with(MOUNTS_PREFIX.as_bytes()) {
         return Ok(());
     }
-    // With `ignore_value` there is none.
+    // A put with `ignore_value` has no value to parse.
     let Ok(Written { password_hash }) = serde_json::from_slice(&put.value) else { return Ok(()) };
     password::check_hash(&password_hash).map_err(|reason| Refusal::Invalid {
         key: String::from_utf8_lossy(&put.key).into_owned(),
@@ -53,3 +53,5 @@ mod tests {
         assert_eq!(check(&Command::Txn(outer)), Err(refused));
     }
 }
+
+//~ Written>MountPassword hashes_are_looked_at_wherever_they_are_written>hashes_are_checked_in_puts_and_nested_transactions

@@ -1,4 +1,5 @@
-//! Connections that come in: told apart by their first byte, and let in as the keyring has it.
+//! Accepts connections on the peer port. The first byte distinguishes TLS from plaintext, and the keyring's mode
+//! decides which is allowed.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -25,40 +26,42 @@ use crate::{
     trust::{EXPORTER_BYTES, EXPORTER_LABEL, Keyring, PeerName, Wire, explain},
 };
 
-/// Accepted connections that wait to be served.
+/// Capacity of each queue of accepted connections.
 const WAITING_MAX: usize = 64;
 
-/// How long the other side may take to say something, and then over the handshake, on a LAN.
+/// Timeout on a LAN for the first byte, and again for the TLS handshake.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection lives that has not called as a member: joining takes some seconds.
+/// Maximum lifetime of a connection that has made no request as a member. Joining takes a few seconds.
 const STRANGER_MAX: Duration = Duration::from_secs(30);
 
-/// What TLS begins with: a handshake record (RFC 8446, 5.1). HTTP/2 begins with a letter.
+/// The first byte of TLS: a handshake record (RFC 8446, 5.1). Plaintext HTTP/2 starts with a letter.
 const HANDSHAKE: u8 = 0x16;
 
-/// Connections for a server to read.
+/// A queue of accepted connections for a server.
 pub(super) type Incoming = mpsc::Receiver<io::Result<Accepted>>;
 
-/// Who accepts. Cheap to clone.
+/// The state shared by the accept loop and the handshake tasks.
 #[derive(Clone)]
 struct Porter {
     keyring: Keyring,
     door: ConnectionLimits,
-    /// Cancelled when plain connections are refused.
+    /// Cancelled once plaintext connections are no longer allowed.
     plain: CancellationToken,
     members: mpsc::Sender<io::Result<Accepted>>,
     strangers: mpsc::Sender<io::Result<Accepted>>,
-    /// When a refusal was told last: they are somebody else's to cause.
+    /// Throttles the log lines for rejected connections, because any remote host can cause them.
     told: Arc<Seldom>,
 }
 
-/// What accepts until `stop`, or until the servers are gone that read the channels: for those who may be members, and for those
-/// who have shown no certificate in a cluster that asks for one. Members' connections stay; all others give way when more come
-/// than the door has places.
+/// Returns two queues of connections, and the future that fills them until `stop` or until the members' queue is
+/// dropped.
 ///
-/// It is the caller's to run, beside the servers: where it panicked in a task of its own, they would wait for their connections
-/// to end, and nobody would be let in any more.
+/// The first queue is for possible members. The second is for TLS clients that presented no certificate. When the
+/// connection limit is reached, only members' connections are safe from eviction.
+///
+/// The caller must run the future in the same task as the servers. If it panicked in a separate task, the servers would
+/// keep waiting for their open connections while no new ones were accepted.
 pub(super) fn accept(
     listener: Arc<TcpListener>,
     keyring: Keyring,
@@ -84,7 +87,7 @@ pub(super) fn accept(
     (known, unknown, accepting)
 }
 
-/// Ends all plain connections when the cluster has changed to TLS.
+/// Closes all plaintext connections once the cluster has migrated to TLS.
 async fn cut_plain(keyring: Keyring, plain: &CancellationToken) {
     let mut wire = keyring.watch_wire();
     if wire.until(|wire| *wire == Wire::Tls).await.is_ok() {
@@ -112,10 +115,10 @@ impl Porter {
     async fn let_in(self, stream: TcpStream, addr: SocketAddr, guest: Arc<Guest>) {
         let greeted = tokio::select! {
             greeted = self.greet(stream, addr, guest.clone()) => greeted,
-            () = guest.must_go() => Err("it said nothing yet, and others came".into()),
+            () = guest.must_go() => Err("the client was idle, and its slot was needed for another connection".into()),
         };
         match greeted {
-            // A receiver that is gone is a server that has stopped.
+            // Sending fails only if the server has stopped.
             Ok(accepted) => {
                 let is_stranger = accepted.met.caller.tls.is_some_and(|tls| tls.name.is_none());
                 let server = if is_stranger { &self.strangers } else { &self.members };
@@ -127,9 +130,9 @@ impl Porter {
 
     fn tell(&self, addr: SocketAddr, reason: &str) {
         if self.told.is_due() {
-            tracing::warn!(from = %addr.ip(), "a connection to the peers' port was refused: {reason}");
+            tracing::warn!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
         } else {
-            tracing::debug!(from = %addr.ip(), "a connection to the peers' port was refused: {reason}");
+            tracing::debug!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
         }
     }
 
@@ -138,15 +141,15 @@ impl Porter {
         let limit = link::timeout(GREETING_TIMEOUT, round_trip, LOSSY_ROUND_TRIPS);
         let mut first = [0];
         let said = timeout(limit, stream.peek(&mut first)).await;
-        let said = said.map_err(|_| "it says nothing")?.map_err(|error| error.to_string())?;
+        let said = said.map_err(|_| "the client sent no data")?.map_err(|error| error.to_string())?;
         let (stream, tls, plain) = match (said == 1 && first[0] == HANDSHAKE, self.keyring.wire()) {
             (true, Wire::Both | Wire::Tls) => {
                 let (stream, tls) = handshake(stream, &self.keyring, limit).await?;
-                // Never cut: the token is nobody's.
+                // This token is never cancelled, because a TLS connection survives the migration.
                 (stream, Some(tls), CancellationToken::new())
             }
-            (true, Wire::Plain) => return Err("it speaks TLS, and this cluster was founded without".into()),
-            (false, Wire::Tls) => return Err("it does not speak TLS".into()),
+            (true, Wire::Plain) => return Err("the client uses TLS, but this cluster was created without it".into()),
+            (false, Wire::Tls) => return Err("the client does not use TLS".into()),
             (false, Wire::Plain | Wire::Both) => (Stream::Plain(stream), None, self.plain.clone()),
         };
         let cut = Cut::new(cut(plain, guest.clone()));
@@ -156,8 +159,8 @@ impl Porter {
     }
 }
 
-/// Returns when a connection has to end: plain, in a cluster that speaks TLS by now; no member's after a while, or while
-/// others want its place.
+/// Returns when a connection must close. A plaintext connection closes when the cluster requires TLS. A non-member's
+/// connection closes after a timeout, or when it is evicted.
 async fn cut(plain: CancellationToken, guest: Arc<Guest>) {
     let stays_too_long = async {
         sleep(STRANGER_MAX).await;
@@ -175,7 +178,7 @@ async fn cut(plain: CancellationToken, guest: Arc<Guest>) {
 async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Result<(Stream, TlsCaller), String> {
     let config = keyring.server_config().ok_or("this node has no certificate")?;
     let greeted = timeout(limit, TlsAcceptor::from(config).accept(stream)).await;
-    let stream = greeted.map_err(|_| "the handshake took too long")?.map_err(|error| explain(&error))?;
+    let stream = greeted.map_err(|_| "the TLS handshake timed out")?.map_err(|error| explain(&error))?;
     let connection = stream.get_ref().1;
     let exporter = connection
         .export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None)
@@ -186,3 +189,5 @@ async fn handshake(stream: TcpStream, keyring: &Keyring, limit: Duration) -> Res
     };
     Ok((Stream::Tls(Box::new(TlsStream::from(stream))), TlsCaller { name, exporter }))
 }
+
+//~ Porter>Acceptor porter>acceptor door>limits guest>permit told>log_throttle tell>log_rejection let_in>admit greet>negotiate greeted>negotiated greeting>admission GREETING_TIMEOUT>HANDSHAKE_TIMEOUT STRANGER_MAX>NON_MEMBER_TIMEOUT strangers>anonymous is_stranger>is_anonymous said>peeked cut_plain>close_plaintext cut#3>wait_for_close stays_too_long>non_member_timeout

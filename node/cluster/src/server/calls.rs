@@ -1,4 +1,4 @@
-//! Another node's urgent calls, as they come in over one call that stays open.
+//! Server side of the call stream, which multiplexes another node's latency-sensitive RPCs.
 
 use std::{
     pin::Pin,
@@ -17,11 +17,11 @@ use tonic::{Status, Streaming};
 use super::service::PeerService;
 use crate::{membership::removed_member, peer::wire};
 
-/// Calls of one node that are being answered; those beyond wait.
+/// Maximum number of concurrent calls per stream. Further calls are not read until one finishes.
 const UNDER_WAY_MAX: usize = 1_024;
 
-/// Answers calls as they come, side by side, until they end or the node stops. All within the task that sends the answers:
-/// a task for each would be most of what a call costs.
+/// Handles calls concurrently until the stream ends or the node stops. They all run in the task that sends the
+/// responses, because spawning a task would dominate the cost of a call.
 pub(super) struct Calls {
     from: NodeId,
     calls: Streaming<Call>,
@@ -37,14 +37,14 @@ impl Calls {
         Self { from, calls, service: Arc::new(service), under_way: FuturesUnordered::new(), ended: false, stop }
     }
 
-    /// Takes in what came, as far as there is room.
+    /// Starts the calls that have arrived, up to the limit.
     fn take_in(&mut self, cx: &mut Context<'_>) {
         while !self.ended && self.under_way.len() < UNDER_WAY_MAX {
             match Pin::new(&mut self.calls).poll_next(cx) {
                 Poll::Ready(Some(Ok(call))) => {
                     self.under_way.push(Box::pin(answer(self.service.clone(), self.from, call)));
                 }
-                // Who has hung up, or cannot be understood, calls anew.
+                // After a disconnect or a decoding error, the peer opens a new stream.
                 Poll::Ready(Some(Err(_)) | None) => self.ended = true,
                 Poll::Pending => return,
             }
@@ -77,9 +77,11 @@ async fn answer(service: Arc<PeerService>, from: NodeId, call: Call) -> Answer {
             Some(call::What::ReadIndex(request)) => {
                 service.answer_read_index(request).await.map(answer::What::ReadIndex)
             }
-            None => Err(Status::unimplemented("this call is not known here; upgrade autoradio")),
+            None => Err(Status::unimplemented("this node does not support the request; upgrade autoradio on it")),
         }
     };
     let what = answered.await.unwrap_or_else(|status| answer::What::Refused(wire::to_refused(&status)));
     Answer { number: call.number, what: Some(what) }
 }
+
+//~ UNDER_WAY_MAX>IN_FLIGHT_MAX under_way>in_flight Calls>CallServer take_in>start_calls answer#4>dispatch answered>result

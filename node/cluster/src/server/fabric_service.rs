@@ -1,4 +1,4 @@
-//! The calls of the peer service that the fabric answers.
+//! The peer RPCs that stream replication implements.
 
 use std::pin::Pin;
 
@@ -9,18 +9,20 @@ use autoradio_proto::peer::{
 use tokio_stream::Stream;
 use tonic::Status;
 
-/// A mount's log as it is copied.
+/// A stream of frame batches from a mount's log.
 pub type BatchStream = Pin<Box<dyn Stream<Item = Result<FrameBatch, Status>> + Send + 'static>>;
 
-/// What the fabric answers to other nodes; the envelope was checked before.
+/// Handles other nodes' RPCs about mounts. The peer service has already checked the envelope.
 #[tonic::async_trait]
 pub trait FabricService: Send + Sync + 'static {
-    /// Copies a mount's log from a position on.
+    /// Streams a mount's log from the requested position.
     async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status>;
-    /// Where this node's log of a mount ends, and whether its source is alive.
+    /// Returns the end of this node's log for a mount, and whether the mount's source is alive.
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status>;
     /// Lists this node's listeners of a mount, or disconnects or moves them.
     async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status>;
     /// Sets a mount's title, on its origin.
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status>;
 }
+
+//~ FabricService>ReplicationService

@@ -1,4 +1,4 @@
-//! The calls of the peer service by which one node looks into the others for its administrator.
+//! The peer RPCs with which a node collects diagnostics from the other nodes for an administrator.
 
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
 use futures_util::stream::BoxStream;
@@ -7,11 +7,12 @@ use tonic::Status;
 /// The events that one node announces.
 pub type Announcements = BoxStream<'static, Result<AnnouncedEvent, Status>>;
 
-/// What a node tells the others for `radioctl doctor` and `events`; the envelope was checked before.
+/// Handles other nodes' RPCs for `radioctl doctor` and `radioctl events`. The peer service has already checked the
+/// envelope.
 #[tonic::async_trait]
 pub trait Inspector: Send + Sync + 'static {
-    /// What this node finds of its machine, and of the others' ports.
+    /// Checks this node's machine, and whether it can reach the other nodes' ports.
     async fn examine(&self) -> ExamineReply;
-    /// The events that it announces from now on, until it stops.
+    /// Streams this node's future events until the node stops.
     fn events(&self) -> Announcements;
 }

@@ -1,4 +1,4 @@
-//! Lets other nodes in. The only place: TLS, and whether a node may join, enter here.
+//! The gRPC server on the peer port. All incoming peer connections pass through its TLS and membership checks.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -23,40 +23,40 @@ use crate::{
     raft::RaftHandle,
 };
 
-/// Streams of one connection: a copy of each of 1,000 mounts, with room.
+/// Maximum number of streams per connection: enough to replicate 1,000 mounts, with room to spare.
 const STREAMS_MAX: u32 = 4_096;
 
-/// Connections that wait to be accepted.
+/// The listen backlog.
 const BACKLOG: i32 = 1_024;
 
-/// What one stream, and a connection, may have in flight (snapshots come in pieces of 3 MiB).
+/// HTTP/2 flow control windows per stream and per connection. Snapshots arrive in chunks of 3 MiB.
 const WINDOW_BYTES: (u32, u32) = (4 << 20, 16 << 20);
 
-/// The same for who has shown no certificate, and can but ask to join.
+/// The stream limit for clients without a certificate, which can only ask to join.
 const STRANGERS_STREAMS_MAX: u32 = 4;
-/// See [`STRANGERS_STREAMS_MAX`].
+/// Both flow control windows for clients without a certificate.
 const STRANGERS_WINDOW_BYTES: u32 = 64 << 10;
 
-/// Binds a listener. IPv6 wildcards leave IPv4 alone, so that both can be bound.
+/// Binds a listener. An IPv6 socket is IPv6-only, so that the IPv4 wildcard can be bound separately.
 ///
 /// # Errors
-/// The system's, for a port in use or an address that is not here.
+/// Fails if the port is in use or the address is not local.
 pub fn bind(addr: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM.nonblocking(), Some(Protocol::TCP))?;
     if addr.is_ipv6() {
         socket.set_only_v6(true)?;
     }
-    // A restart must not wait for the last process' connections to be forgotten.
+    // A restart must not wait for the previous process's connections to leave `TIME_WAIT`.
     socket.set_reuse_address(true)?;
     socket.bind(&addr.into())?;
     socket.listen(BACKLOG)?;
     TcpListener::from_std(socket.into())
 }
 
-/// Serves other nodes on `listener` until `stop`; their connections have their places by `door`.
+/// Serves other nodes on `listener` until `stop`. `limits` bounds the number of connections.
 ///
 /// # Errors
-/// The listener's.
+/// Fails if the gRPC server fails.
 pub fn serve(
     listener: Arc<TcpListener>,
     raft: RaftHandle,
@@ -100,3 +100,5 @@ pub fn serve(
         members.and(strangers)
     })
 }
+
+//~ STRANGERS_STREAMS_MAX>ANONYMOUS_STREAMS_MAX STRANGERS_WINDOW_BYTES>ANONYMOUS_WINDOW_BYTES strangers>anonymous door>limits fabric>replication few>small_windows

@@ -1,4 +1,4 @@
-//! What other nodes are answered on the port for peers.
+//! The services that other nodes call on the peer port.
 
 mod accept;
 mod calls;

@@ -1,4 +1,4 @@
-//! Answers other nodes' calls.
+//! Implements the `Peer` gRPC service.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,12 +21,12 @@ use crate::{
     raft::{PROPOSE_TIMEOUT, RaftHandle},
 };
 
-/// What another node is given at most, whatever it asks for.
+/// The timeout that the caller requested, capped at `PROPOSE_TIMEOUT`.
 fn limit(timeout_ms: u32) -> Duration {
     Duration::from_millis(timeout_ms.into()).min(PROPOSE_TIMEOUT)
 }
 
-/// Who called.
+/// The id of the calling node, from the checked envelope.
 fn call_from<T>(request: &Request<T>) -> Result<NodeId, Status> {
     let from = request.extensions().get::<CallFrom>().copied();
     from.map(|CallFrom(node)| node).ok_or_else(|| Status::internal("the envelope was not checked"))
@@ -43,14 +43,14 @@ pub(super) struct PeerService {
 }
 
 impl PeerService {
-    /// Who calls; a member that was removed is told so, once the consensus knows it no more.
+    /// Returns the caller's id and protects its connection from eviction. Rejects a removed member.
     fn let_in<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
         let from = call_from(request)?;
         removed_member::refuse(&self.raft, from)?;
         if let Some(met) = Met::of(request.extensions()) {
             met.meter.get_or_init(|| self.raft.peers().doors().meters.of(from));
             if !met.guest.stays() {
-                // Where it has to go already, it calls again.
+                // If the connection is already being evicted, the peer reconnects.
                 met.guest.stay();
             }
         }
@@ -68,7 +68,7 @@ impl PeerService {
             6 => RpcKind::Fetch,
             7 => RpcKind::Pulse,
             8 => RpcKind::PreVote,
-            other => return Err(Status::invalid_argument(format!("no kind {other} of consensus call is known here"))),
+            other => return Err(Status::invalid_argument(format!("unknown Raft RPC kind {other}"))),
         };
         let payload = self.raft.consensus().handle(kind, payload).await.map_err(|e| wire::to_status(&e))?;
         Ok(RaftReply { payload })
@@ -84,7 +84,7 @@ impl PeerService {
                 let result = wire::encode_result(&Ok(response)).into();
                 Ok(ProposeReply { index, term, revision, result, commit })
             }
-            // The refusal was applied somewhere up to here.
+            // The rejected entry's index is unknown, but it is at most the applied index.
             Err(ConsensusError::Refused(refusal)) => {
                 let (index, revision) = (self.raft.consensus().applied_index(), self.raft.read(|m| m.revision()));
                 let result = wire::encode_result(&Err(refusal)).into();
@@ -203,3 +203,5 @@ impl Peer for PeerService {
         Ok(Response::new(self.fabric.set_title(request.into_inner()).await?))
     }
 }
+
+//~ fabric>replication let_in>admit answer_raft>handle_raft answer_propose>handle_propose answer_read_index>handle_read_index met>info limit#0>capped_timeout

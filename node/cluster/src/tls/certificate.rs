@@ -1,22 +1,22 @@
-//! What a certificate says of itself, for log lines and for who a client is.
+//! Extracts the fields of a certificate that are needed for logging and for identifying clients.
 
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// What a certificate says of itself.
+/// Selected fields of an X.509 certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
-    /// The subject's common name; empty where it has none.
+    /// The subject's common name, or empty if there is none.
     pub common_name: String,
-    /// When it begins to be good, in seconds since 1970.
+    /// Start of the validity period, in seconds since 1970.
     pub not_before_s: i64,
-    /// When it ends to be good, in seconds since 1970.
+    /// End of the validity period, in seconds since 1970.
     pub not_after_s: i64,
     /// Whether servers may use it (no extended key usage, any, or `serverAuth`).
     pub for_servers: bool,
 }
 
-/// What a certificate says of itself; `None` for what is none.
+/// Parses a certificate. `None` if it is malformed.
 #[must_use]
 pub fn facts(certificate: &CertificateDer<'_>) -> Option<Facts> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
@@ -51,3 +51,5 @@ mod tests {
         assert_eq!(facts(&CertificateDer::from(vec![1, 2, 3])), None);
     }
 }
+
+//~ Facts>CertificateInfo facts>certificate_info

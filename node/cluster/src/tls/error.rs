@@ -1,36 +1,38 @@
-//! Why TLS cannot be served with what was given.
+//! Errors in the TLS files that an operator provides.
 
 use std::path::PathBuf;
 
-/// Why TLS cannot be served with what was given.
+/// Why a certificate, key or CA file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file is not there, or may not be read.
+    /// A file is missing or unreadable.
     #[error("{path} cannot be read: {source}")]
     Unreadable {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The IO error.
         source: std::io::Error,
     },
-    /// A file is not what it should be.
+    /// A file does not have the expected content.
     #[error("{path} has no {wanted}: {reason}")]
     Unusable {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// What it should have.
+        /// The expected content, such as "private key".
         wanted: &'static str,
-        /// What it has instead.
+        /// What is wrong with the content.
         reason: String,
     },
-    /// Certificate and key do not fit together, or are of a kind that is not supported.
+    /// The certificate and key do not match, or use an unsupported algorithm.
     #[error("certificate {cert} and key {key} cannot be used: {reason}")]
     Unfit {
         /// The certificate's file.
         cert: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// Why.
+        /// Why they were rejected.
         reason: String,
     },
 }
+
+//~ Unusable>InvalidContent Unfit>InvalidKeyPair

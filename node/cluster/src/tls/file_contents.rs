@@ -1,4 +1,4 @@
-//! What the files say at one moment: compared with what they said before to see whether they changed.
+//! Reads the TLS files, so that their contents can be compared with the previous ones.
 
 use std::{
     os::unix::fs::PermissionsExt,
@@ -9,7 +9,7 @@ use autoradio_process::input;
 
 use super::{TlsError, TlsFiles};
 
-/// What the files say at one moment.
+/// The bytes of the TLS files at one point in time.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Contents {
     pub(super) cert: Vec<u8>,
@@ -18,7 +18,7 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    /// Reads them all. Blocks, for as long as a disk takes.
+    /// Reads all the files. Blocks on disk IO.
     pub(super) fn read(files: &TlsFiles) -> Result<Self, TlsError> {
         Ok(Self {
             cert: read(&files.cert)?,
@@ -32,8 +32,10 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     input::read_file(path, input::PEM_BYTES_MAX).map_err(|source| TlsError::Unreadable { path: path.into(), source })
 }
 
-/// The key's file where everybody on the machine may read it.
+/// The key file's path, if the file is world-readable.
 pub(super) fn open_to_all(files: &TlsFiles) -> Option<&PathBuf> {
     let mode = std::fs::metadata(&files.key).ok()?.permissions().mode();
     (mode & 0o004 != 0).then_some(&files.key)
 }
+
+//~ open_to_all>world_readable_key

@@ -1,4 +1,4 @@
-//! [`LiveServer`]: a server's TLS that follows its files.
+//! A TLS server configuration that is reloaded when its files change.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,17 +8,17 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Facts, TlsError, TlsFiles, file_contents, file_contents::Contents, server};
 
-/// How often the files are looked at. They are read and compared whole: tools that renew certificates keep time stamps,
-/// exchange symbolic links, or write in place.
+/// How often the files are checked. Their contents are compared, because renewal tools may preserve timestamps, swap
+/// symbolic links or write in place.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// A server's TLS that follows its files: connections that begin get what the files say now, those that are there keep
-/// what they have.
+/// A replaceable TLS server configuration. New connections use the latest one, and existing connections are not
+/// affected.
 pub struct LiveServer {
     config: ArcSwap<ServerConfig>,
 }
 
-/// Follows the files that a [`LiveServer`] was made of.
+/// Watches the TLS files and updates a [`ReloadableTls`] when they change.
 pub struct Follower {
     live: Arc<LiveServer>,
     files: TlsFiles,
@@ -27,32 +27,32 @@ pub struct Follower {
 }
 
 impl LiveServer {
-    /// One that is changed by [`LiveServer::replace`].
+    /// A configuration without files. Change it with [`ReloadableTls::replace`].
     #[must_use]
     pub fn new(config: ServerConfig) -> Arc<Self> {
         Arc::new(Self { config: ArcSwap::from_pointee(config) })
     }
 
-    /// Reads the files for the first time. Blocks, for as long as a disk takes.
+    /// Loads the files and returns their watcher. Blocks on disk IO.
     ///
     /// # Errors
-    /// [`TlsError`], of the first file that cannot be used.
+    /// [`TlsError`] for the first file that cannot be used.
     pub fn open(files: TlsFiles) -> Result<Follower, TlsError> {
         let seen = Contents::read(&files)?;
         let (config, own) = server::configuration(&seen, &files)?;
         if let Some(key) = file_contents::open_to_all(&files) {
-            tracing::warn!(key = %key.display(), "everybody on this machine can read the key; chmod o-r it");
+            tracing::warn!(key = %key.display(), "the TLS key is world-readable; run chmod o-r on it");
         }
         complain_of(&own, &files);
         Ok(Follower { live: Self::new(config), files, seen, told: String::new() })
     }
 
-    /// Gives connections that begin from now on another configuration.
+    /// Sets the configuration for new connections.
     pub fn replace(&self, config: ServerConfig) {
         self.config.store(Arc::new(config));
     }
 
-    /// What a connection that begins now is to have.
+    /// The configuration for a new connection.
     #[must_use]
     pub fn now(&self) -> Arc<ServerConfig> {
         self.config.load_full()
@@ -60,24 +60,24 @@ impl LiveServer {
 }
 
 impl Follower {
-    /// The server's TLS.
+    /// The configuration that this watcher updates.
     #[must_use]
     pub fn live(&self) -> &Arc<LiveServer> {
         &self.live
     }
 
-    /// Follows the files until `stop`. What cannot be used changes nothing, and is told once.
+    /// Reloads changed files until `stop`. Unusable files leave the configuration unchanged and are logged once.
     pub async fn follow(&mut self, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
             let files = self.files.clone();
             let Ok(read) = tokio::task::spawn_blocking(move || Contents::read(&files)).await else { return };
             if let Some(complaint) = self.look(read) {
-                tracing::error!("the new TLS files are not used, those before stay: {complaint}");
+                tracing::error!("cannot load the new TLS files; keeping the previous ones: {complaint}");
             }
         }
     }
 
-    /// Takes what was read, if it is new and can be used; what is to be complained of, unless it was said before.
+    /// Applies the contents if they are new and valid. Returns the error to log, unless it repeats the previous one.
     fn look(&mut self, read: Result<Contents, TlsError>) -> Option<String> {
         let taken = match read {
             Ok(contents) if contents == self.seen => return None,
@@ -102,16 +102,16 @@ impl Follower {
     }
 }
 
-/// Says what clients will not like.
+/// Warns about properties of the certificate that make clients reject it.
 fn complain_of(own: &Facts, files: &TlsFiles) {
     let (cert, now_s) = (files.cert.display(), jiff::Timestamp::now().as_second());
     if own.not_after_s <= now_s {
-        tracing::warn!(%cert, "the certificate is out of date; renew it, it is read again without a restart");
+        tracing::warn!(%cert, "the certificate has expired; renew it (no restart is needed)");
     } else if own.not_before_s > now_s {
-        tracing::warn!(%cert, "the certificate is not good yet; is this machine's clock right?");
+        tracing::warn!(%cert, "the certificate is not valid yet; check this machine's clock");
     }
     if !own.for_servers {
-        tracing::warn!(%cert, "the certificate is not for servers (extended key usage); most clients refuse it");
+        tracing::warn!(%cert, "the certificate's extended key usage does not allow servers; most clients will reject it");
     }
 }
 
@@ -124,15 +124,15 @@ mod tests {
     use super::*;
 
     fn pair() -> (String, String) {
-        let key = KeyPair::generate().expect("keys can be made");
-        let params = CertificateParams::new(vec!["host1".into()]).expect("it is a name");
-        (params.self_signed(&key).expect("certificates can be made").pem(), key.serialize_pem())
+        let key = KeyPair::generate().expect("key generation works");
+        let params = CertificateParams::new(vec!["host1".into()]).expect("the host name is valid");
+        (params.self_signed(&key).expect("signing works").pem(), key.serialize_pem())
     }
 
     fn write(dir: &Path, cert: &str, key: &str) -> TlsFiles {
         let files = TlsFiles { cert: dir.join("c"), key: dir.join("k"), trusted_ca: None };
-        std::fs::write(&files.cert, cert).expect("the folder is there");
-        std::fs::write(&files.key, key).expect("the folder is there");
+        std::fs::write(&files.cert, cert).expect("the folder exists");
+        std::fs::write(&files.key, key).expect("the folder exists");
         files
     }
 
@@ -144,16 +144,18 @@ mod tests {
         let live = follower.live().clone();
         let mut look = || follower.look(Contents::read(&files));
         let before = live.now();
-        assert_eq!(look(), None, "nothing is new");
+        assert_eq!(look(), None, "the files are unchanged");
         write(dir.path(), &second.0, &first.1);
-        assert!(look().unwrap().contains("cannot be used"), "the key is another one's");
-        assert_eq!(look(), None, "it was said");
+        assert!(look().unwrap().contains("cannot be used"), "the key belongs to another certificate");
+        assert_eq!(look(), None, "the error is reported only once");
         std::fs::remove_file(&files.cert).unwrap();
         assert!(look().unwrap().contains("cannot be read"));
-        assert_eq!(look(), None, "it was said");
-        assert!(Arc::ptr_eq(&before, &live.now()), "all the time the first one is in use");
+        assert_eq!(look(), None, "the error is reported only once");
+        assert!(Arc::ptr_eq(&before, &live.now()), "the first certificate stays in use");
         write(dir.path(), &second.0, &second.1);
         assert_eq!(look(), None);
-        assert!(!Arc::ptr_eq(&before, &live.now()), "the second one is in use");
+        assert!(!Arc::ptr_eq(&before, &live.now()), "the second certificate is in use");
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL LiveServer>ReloadableTls Follower>TlsFileWatcher follower>watcher follow>watch told>last_error look>reload take>apply taken>applied complaint>message complain_of>warn_about now>current own>info what_cannot_be_used_changes_nothing_and_is_told_once>unusable_files_are_ignored_and_reported_once

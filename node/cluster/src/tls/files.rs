@@ -1,14 +1,14 @@
-//! The files that TLS on a port is made of.
+//! The paths of the TLS files for one port.
 
 use std::path::PathBuf;
 
-/// The files that TLS on a port is made of, as etcd's `--cert-file`, `--key-file` and `--trusted-ca-file` name them.
+/// The TLS files for one port, as given by etcd's `--cert-file`, `--key-file` and `--trusted-ca-file`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The port's own certificate, and those between it and its CA: PEM.
+    /// The server certificate and any intermediate certificates, in PEM format.
     pub cert: PathBuf,
-    /// Its key: PEM, not encrypted.
+    /// The unencrypted private key, in PEM format.
     pub key: PathBuf,
-    /// CAs of the clients, each of which must present a certificate then; `None` where clients need none.
+    /// The CAs for client certificates. If set, every client must present a certificate.
     pub trusted_ca: Option<PathBuf>,
 }

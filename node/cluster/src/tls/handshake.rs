@@ -1,4 +1,4 @@
-//! The beginning of a TLS connection, from the side that is called.
+//! The server side of a TLS handshake.
 
 use std::{io, sync::Arc};
 
@@ -8,29 +8,29 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use super::{PeerCommonName, facts};
 
-/// What every TLS connection begins with: a record of the handshake (RFC 8446, 5.1).
+/// The first byte of every TLS connection: a handshake record (RFC 8446, 5.1).
 const HANDSHAKE_RECORD: u8 = 0x16;
 
-/// What is said to a client that speaks HTTP without TLS: Go's words, which etcd's clients have met before.
+/// The response to a plaintext HTTP request. It uses Go's wording, which etcd clients already know.
 const PLAIN: &[u8] = b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     Client sent an HTTP request to an HTTPS server.\n";
 
-/// Why a connection did not become one.
+/// Why a TLS connection could not be established.
 #[derive(Debug, thiserror::Error)]
 pub enum Refused {
-    /// Something else than TLS.
-    #[error("a client without TLS; it must use https://")]
+    /// The client did not start a TLS handshake.
+    #[error("the client does not use TLS; it must use https://")]
     Plain,
-    /// No certificate, one of another CA, no protocol in common, a broken connection.
+    /// The client certificate is missing or untrusted, there is no common protocol, or the connection broke.
     #[error("the TLS handshake failed: {0}")]
     Failed(#[from] io::Error),
 }
 
-/// Takes a connection in: the stream, and who it is that calls, where it had to say so. Waits for as long as the client
-/// takes: to be bounded by who calls.
+/// Performs the handshake. Returns the stream and the common name of the client certificate, if any. The caller must
+/// apply a timeout.
 ///
 /// # Errors
-/// [`Refused`].
+/// Fails if the client does not use TLS or the handshake fails.
 pub async fn accept(
     mut stream: TcpStream,
     config: Arc<ServerConfig>,
@@ -46,3 +46,5 @@ pub async fn accept(
     let name = presented.and_then(facts).map(|facts| facts.common_name).filter(|name| !name.is_empty());
     Ok((stream, name.map(PeerCommonName)))
 }
+
+//~ Refused>HandshakeError PLAIN>PLAINTEXT_RESPONSE

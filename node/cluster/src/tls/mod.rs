@@ -1,6 +1,7 @@
-//! TLS by rustls, with ring as its only provider: files in, configurations out, read again when the files change.
+//! Builds rustls server configurations from files, and reloads them when the files change. ring is the only crypto
+//! provider.
 //!
-//! Used by the clients' port and the front; what is not about one port is here once.
+//! The client port and the HTTP server share this code.
 
 mod certificate;
 mod error;

@@ -1,11 +1,11 @@
-//! What is known of who asks, put into each request's extensions.
+//! Request extensions that describe the client's connection.
 
 use std::net::SocketAddr;
 
-/// The common name of the certificate that a client presented and that was found good.
+/// The common name of the client's verified certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerCommonName(pub String);
 
-/// Where a client's connection comes from.
+/// The remote address of the client's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerAddress(pub SocketAddr);

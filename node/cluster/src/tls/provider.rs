@@ -1,18 +1,19 @@
-//! The choice of cryptography, in one place.
+//! Selects the rustls crypto provider.
 
 use std::sync::Arc;
 
 use rustls::crypto::{CryptoProvider, ring};
 
-/// What every configuration is built with, so that tests and libraries need no default that was installed before.
+/// The provider for every TLS configuration. Passing it explicitly means that tests and libraries need no process
+/// default.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// Makes it the process' default, for code that asks for none. To be called once, first in `main`.
+/// Installs the provider as the process default, for code that passes none. Call this once at the start of `main`.
 pub fn install_provider() {
     if ring::default_provider().install_default().is_err() {
-        tracing::debug!("a provider of cryptography was installed before");
+        tracing::debug!("a default crypto provider is already installed");
     }
 }

@@ -1,4 +1,4 @@
-//! The certificate that the public is shown: on port 443, and on 2379 under the names that it has.
+//! The public certificate. It is served on port 443, and on port 2379 to clients that request one of its names.
 
 use std::{path::Path, sync::Arc};
 
@@ -17,7 +17,8 @@ use tokio::sync::watch;
 
 use super::{Facts, TlsError, TlsFiles, facts, file_contents::Contents, pem, provider, server::ALPN, tickets::Tickets};
 
-/// Chosen where the client has them: each byte of each listener is encrypted by itself, and these take least.
+/// Preferred cipher suites. They use the least CPU, which matters because the audio is encrypted separately for each
+/// listener.
 const CHEAPEST: [CipherSuite; 3] = [
     CipherSuite::TLS13_AES_128_GCM_SHA256,
     CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
@@ -28,14 +29,14 @@ const CHEAPEST: [CipherSuite; 3] = [
 #[derive(Clone, Debug)]
 pub struct Certified {
     key: Arc<CertifiedKey>,
-    /// What the keys of session tickets follow from.
+    /// The secret from which session ticket keys are derived.
     pub(super) ticket_secret: Arc<Prk>,
-    /// What it says of itself.
+    /// The leaf certificate's name and validity.
     pub facts: Facts,
 }
 
 impl Certified {
-    /// Reads the files. Blocks, for as long as a disk takes.
+    /// Reads the files. Blocks on disk IO.
     ///
     /// # Errors
     /// [`TlsError`].
@@ -44,7 +45,7 @@ impl Certified {
         Self::from_pem((&contents.cert, &files.cert), (&contents.key, &files.key))
     }
 
-    /// Of a chain and a key, each with where it is from.
+    /// Parses a PEM chain and key. The paths are used only in error messages.
     ///
     /// # Errors
     /// [`TlsError`].
@@ -58,7 +59,7 @@ impl Certified {
         Ok(Self { key: key.into(), ticket_secret, facts })
     }
 
-    /// Whether it is good for this name or address.
+    /// Whether the certificate is valid for this host name or IP address.
     #[must_use]
     pub fn covers(&self, host: &str) -> bool {
         let own = self.key.cert.first().and_then(|own| ParsedCertificate::try_from(own).ok());
@@ -66,47 +67,49 @@ impl Certified {
     }
 }
 
-/// The one in use: a handshake gets what was set last, and no connection notices a change. Clones are one.
+/// The current public certificate. New handshakes use the latest one, and existing connections are not affected. Clones
+/// share it.
 #[derive(Clone, Debug, Default)]
 pub struct PublicCertificate(watch::Sender<Option<Certified>>);
 
 impl PublicCertificate {
-    /// Takes one into use; whether it is another than before.
+    /// Installs a certificate. Returns whether it differs from the previous one.
     pub fn set(&self, certified: Certified) -> bool {
         let key = certified.key.clone();
         self.0.send_replace(Some(certified)).is_none_or(|before| before.key.cert != key.cert)
     }
 
-    /// The one in use.
+    /// The installed certificate, if any.
     #[must_use]
     pub fn get(&self) -> Option<Certified> {
         self.0.value()
     }
 
-    /// Returns when there is one.
+    /// Waits until a certificate is installed.
     pub async fn is_there(&self) {
-        // Its sender is `self`.
+        // The channel cannot close, because `self` is its sender.
         let _never_closed = self.0.subscribe().until(Option::is_some).await;
     }
 
-    /// TLS 1.2 and 1.3 for everybody, whatever name is asked for: a client that wanted another one says so itself.
+    /// A TLS 1.2 and 1.3 configuration that serves this certificate for any SNI name. The client reports a name
+    /// mismatch itself.
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
         let mut provider = CryptoProvider::clone(&provider());
         provider.cipher_suites.sort_by_key(|suite| !CHEAPEST.contains(&suite.suite()));
         let mut config = ServerConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&TLS13, &TLS12])
-            .expect("ring has suites for both")
+            .expect("ring supports TLS 1.2 and 1.3")
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(self.clone()));
         config.ignore_client_order = true;
         config.ticketer = Arc::new(Tickets(self.clone()));
-        // Who offers nothing that is listed is refused, and small radios speak HTTP/1.0.
+        // rustls rejects a client whose ALPN offer has no match, and small hardware radios use HTTP/1.0.
         config.alpn_protocols = ALPN.into_iter().chain([&b"http/1.0"[..]]).map(<[u8]>::to_vec).collect();
         Arc::new(config)
     }
 
-    /// Lets another server show this certificate to who asks for one of its names.
+    /// Makes `config` serve this certificate to clients whose SNI name it covers.
     pub fn lend_to(&self, config: &mut ServerConfig) {
         config.cert_resolver = Arc::new(ByName { public: self.clone(), otherwise: config.cert_resolver.clone() });
     }
@@ -130,3 +133,5 @@ impl ResolvesServerCert for ByName {
         public.map(|public| public.key).or_else(|| self.otherwise.resolve(hello))
     }
 }
+
+//~ CHEAPEST>PREFERRED_SUITES Certified>CertificateBundle certified>bundle is_there>wait_until_set lend_to>serve_by_sni ByName>SniResolver otherwise>fallback facts#1>info unfit>invalid

@@ -1,4 +1,4 @@
-//! A server's configuration, made of what the files say.
+//! Builds rustls server configurations.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use rustls::{
 
 use super::{Facts, TlsError, TlsFiles, facts, file_contents::Contents, pem, provider};
 
-/// gRPC, or what else HTTP/1.1 carries.
+/// HTTP/2 for gRPC, and HTTP/1.1 for everything else.
 pub(super) const ALPN: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// The configuration, and what its certificate says of itself.
+/// Builds the configuration from the files' contents. Also returns the leaf certificate's details.
 pub(super) fn configuration(contents: &Contents, files: &TlsFiles) -> Result<(ServerConfig, Facts), TlsError> {
     let chain = pem::certificates(&contents.cert, &files.cert)?;
     let key = pem::key(&contents.key, &files.key)?;
     let own = facts(&chain[0]).ok_or_else(|| TlsError::Unusable {
         path: files.cert.clone(),
         wanted: "certificate",
-        reason: "the first one in it is damaged".into(),
+        reason: "the first certificate in the file is malformed".into(),
     })?;
     let unfit = |error: rustls::Error| TlsError::Unfit {
         cert: files.cert.clone(),
@@ -37,10 +37,10 @@ pub(super) fn configuration(contents: &Contents, files: &TlsFiles) -> Result<(Se
     Ok((config, own))
 }
 
-/// A configuration by a CA of which server and clients are, each of whom must present a certificate.
+/// A configuration that requires every client to present a certificate from `ca`.
 ///
 /// # Errors
-/// What does not fit together.
+/// Fails if the CA certificate is invalid or the key does not match the chain.
 pub fn for_clients(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
@@ -58,12 +58,12 @@ pub fn for_clients(
     Ok(config)
 }
 
-/// As etcd: where there is a CA for clients, each must present a certificate of it.
+/// As in etcd, configuring a client CA makes client certificates mandatory.
 fn verifier(contents: &Contents, files: &TlsFiles) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
     let (Some(ca), Some(path)) = (&contents.trusted_ca, &files.trusted_ca) else {
         return Ok(WebPkiClientVerifier::no_client_auth());
     };
-    let unusable = |reason: String| TlsError::Unusable { path: path.clone(), wanted: "CA's certificate", reason };
+    let unusable = |reason: String| TlsError::Unusable { path: path.clone(), wanted: "CA certificate", reason };
     let mut roots = RootCertStore::empty();
     for certificate in pem::certificates(ca, path)? {
         roots.add(certificate).map_err(|error| unusable(error.to_string()))?;
@@ -71,3 +71,5 @@ fn verifier(contents: &Contents, files: &TlsFiles) -> Result<Arc<dyn ClientCertV
     let built = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider()).build();
     built.map_err(|error| unusable(error.to_string()))
 }
+
+//~ for_clients>mutual_tls_config unfit>invalid own>info

@@ -1,8 +1,9 @@
-//! Session tickets (RFC 8446 §4.6.1) that every node can open: a session that began at one goes on at another.
+//! Session tickets (RFC 8446 §4.6.1) that every node can decrypt, so that a session can resume on another node.
 //!
-//! The keys follow from the hour and from the key of the certificate that is shown, so nodes agree on them without a word, and they
-//! end with the certificate. Only TLS 1.3 gets tickets: there a resumed session has fresh keys of its own, and who learns the
-//! certificate's key later reads nothing that was recorded.
+//! Ticket keys are derived from the current hour and the certificate's private key. Nodes therefore agree on them
+//! without communicating, and they change with the certificate.
+//! Only TLS 1.3 sessions get tickets. A resumed TLS 1.3 session has fresh keys, so a later leak of the certificate's
+//! key does not expose recorded traffic.
 
 use std::{
     sync::Arc,
@@ -18,10 +19,10 @@ use rustls::{ProtocolVersion, server::ProducesTickets};
 
 use super::PublicCertificate;
 
-/// A key seals for so long, and opens for as long again.
+/// A key encrypts tickets for one period and still decrypts them during the next.
 const PERIOD: Duration = Duration::from_secs(3_600);
 
-/// The tickets of the certificate in use.
+/// Encrypts and decrypts tickets with keys derived from the current public certificate.
 #[derive(Debug)]
 pub(super) struct Tickets(pub(super) PublicCertificate);
 
@@ -29,8 +30,8 @@ fn period_now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / PERIOD.as_secs()
 }
 
-/// rustls tells a session's version in no other way than by its encoding: a server name, if any, and then that. Should this change,
-/// nobody gets a ticket, and a test says so.
+/// rustls exposes a session's TLS version only in its encoding, after an optional server name. If that encoding
+/// changes, no tickets are issued and a test fails.
 fn is_tls_13(session: &[u8]) -> bool {
     let after_name = match session {
         [0, rest @ ..] => Some(rest),
@@ -58,7 +59,7 @@ impl Tickets {
         Some([&nonce[..], &sealed].concat())
     }
 
-    /// Also what a node sealed whose clock is a little ahead.
+    /// Also tries the next period's key, because the issuing node's clock may be slightly ahead.
     fn open(&self, period: u64, ticket: &[u8]) -> Option<Vec<u8>> {
         let (secret, (nonce, sealed)) = (self.secret()?, ticket.split_first_chunk()?);
         [period, period.saturating_sub(1), period + 1].into_iter().find_map(|period| {
@@ -107,3 +108,5 @@ mod tests {
         assert_eq!(elsewhere.open(7, &ticket), None);
     }
 }
+
+//~ Tickets>Ticketer a_ticket_opens_where_the_same_certificate_is_shown_until_its_key_has_rolled_twice>ticket_opens_with_the_same_certificate_until_the_key_rotates_twice

@@ -22,16 +22,16 @@ pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// A certificate that was made, and when it is valid.
+/// An issued certificate and its validity period.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Issued {
-    /// The certificate.
+    /// The certificate in DER format.
     pub certificate: CertificateDer<'static>,
-    /// When it is valid.
+    /// The certificate's validity period.
     pub validity: Validity,
 }
 
-/// A public key as it came: an uncompressed point of P-256.
+/// A raw public key: an uncompressed P-256 point.
 struct PublicKey<'a>(&'a [u8]);
 
 impl PublicKeyData for PublicKey<'_> {
@@ -46,66 +46,67 @@ impl PublicKeyData for PublicKey<'_> {
 
 impl std::fmt::Debug for Authority {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Never the key.
+        // Omit the private key.
         f.debug_struct("Authority").field("cluster_id", &hex_id(self.cluster_id)).finish_non_exhaustive()
     }
 }
 
 impl Authority {
-    /// A new CA for a cluster. It is valid always: it is known by its key's hash, and changed by making another; and the
-    /// clock of a machine that founds a cluster may not have been set yet.
+    /// Creates a CA for a cluster. Its certificate is valid at all times, because the clock of the machine that creates
+    /// a cluster may not be set yet.
+    /// It needs no expiry: it is identified by its key's hash, and is changed by creating a new CA.
     ///
     /// # Errors
-    /// The cryptography's.
+    /// Fails if generating the key or signing fails.
     pub fn create(cluster_id: ClusterId) -> Result<Self, TrustError> {
-        let key = KeyPair::generate().map_err(TrustError::crypto("making the CA's key"))?;
+        let key = KeyPair::generate().map_err(TrustError::crypto("generating the CA key"))?;
         let mut params = subject(cluster_id);
-        // RFC 5280's way to say that there is no end (4.1.2.5).
+        // RFC 5280 (4.1.2.5) defines this date as "no expiry".
         let end = date_time_ymd(9999, 12, 31) + Duration::from_secs(24 * 3_600 - 1);
         (params.not_before, params.not_after) = (date_time_ymd(1970, 1, 1), end);
-        let certificate = params.self_signed(&key).map_err(TrustError::crypto("making the CA's certificate"))?;
+        let certificate = params.self_signed(&key).map_err(TrustError::crypto("creating the CA certificate"))?;
         Ok(Self { cluster_id, certificate: certificate.der().clone(), issuer: Issuer::new(params, key) })
     }
 
-    /// The CA from its key (PEM, PKCS#8) and certificate.
+    /// Loads the CA from its key (PEM, PKCS#8) and certificate.
     ///
     /// # Errors
-    /// A key that cannot be read, or one of another certificate.
+    /// Fails if the key is malformed or does not match the certificate.
     pub fn from_key(
         cluster_id: ClusterId,
         key_pem: &str,
         certificate: CertificateDer<'static>,
     ) -> Result<Self, TrustError> {
-        let key = KeyPair::from_pem(key_pem).map_err(TrustError::crypto("reading the CA's key"))?;
+        let key = KeyPair::from_pem(key_pem).map_err(TrustError::crypto("reading the CA key"))?;
         if key.subject_public_key_info() != spki(&certificate)? {
-            let reason = "it is not the key of the CA's certificate".into();
-            return Err(TrustError::Crypto { what: "reading the CA's key", reason });
+            let reason = "the key does not match the CA certificate".into();
+            return Err(TrustError::Crypto { what: "reading the CA key", reason });
         }
         Ok(Self { cluster_id, certificate, issuer: Issuer::new(subject(cluster_id), key) })
     }
 
-    /// Its certificate.
+    /// The CA's self-signed certificate.
     #[must_use]
     pub fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate
     }
 
-    /// Its key, for a file that nobody else reads, or another voter (PEM, PKCS#8).
+    /// The CA's private key (PEM, PKCS#8). Write it only to a private file, and send it only to voters.
     #[must_use]
     pub fn key_pem(&self) -> String {
         self.issuer.key().serialize_pem()
     }
 
-    /// The key for secrets in the store.
+    /// The key that encrypts secrets in the store.
     #[must_use]
     pub fn sealing_key(&self) -> SealingKey {
         SealingKey::derived_from(self.issuer.key().serialized_der())
     }
 
-    /// A certificate for the node whose public key this is. `now_s` is the time by most voters' clocks.
+    /// Issues a node certificate for `public_key`. `now_s` must be the cluster time.
     ///
     /// # Errors
-    /// Another cluster's node, or the cryptography's.
+    /// Fails if the node belongs to another cluster or signing fails.
     pub fn issue(&self, name: PeerName, public_key: &[u8], now_s: u64, life: Duration) -> Result<Issued, TrustError> {
         if name.cluster_id != self.cluster_id {
             let reason = format!("this is the CA of cluster {}", hex_id(self.cluster_id));
@@ -113,17 +114,18 @@ impl Authority {
         }
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, format!("autoradio node {}", hex_id(name.node_id)));
-        let uri = name.to_string().try_into().map_err(TrustError::crypto("naming a node"))?;
+        let uri = name.to_string().try_into().map_err(TrustError::crypto("encoding the node name"))?;
         params.subject_alt_names = vec![SanType::URI(uri)];
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         self.sign(params, public_key, Validity::from(now_s, life))
     }
 
-    /// A certificate for a server of clients at these names and addresses. It names no node: peers do not take it.
+    /// Issues a client-port server certificate for these host names and addresses. It names no node, so peers reject
+    /// it.
     ///
     /// # Errors
-    /// The cryptography's, or what is no name.
+    /// Fails if a host name is invalid or signing fails.
     pub fn issue_server(
         &self,
         hosts: &[String],
@@ -131,7 +133,7 @@ impl Authority {
         now_s: u64,
         life: Duration,
     ) -> Result<Issued, TrustError> {
-        let mut params = CertificateParams::new(hosts).map_err(TrustError::crypto("naming a server"))?;
+        let mut params = CertificateParams::new(hosts).map_err(TrustError::crypto("encoding the host names"))?;
         params.distinguished_name.push(DnType::CommonName, "autoradio server");
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -143,15 +145,15 @@ impl Authority {
         (params.not_before, params.not_after) = (at(validity.not_before_s), at(validity.not_after_s));
         params.use_authority_key_identifier_extension = true;
         let signed = params.signed_by(&PublicKey(public_key), &self.issuer);
-        let certificate = signed.map_err(TrustError::crypto("making a certificate"))?.der().clone();
+        let certificate = signed.map_err(TrustError::crypto("signing a certificate"))?.der().clone();
         Ok(Issued { certificate, validity })
     }
 }
 
-/// The SHA-256 of a certificate's public key (SPKI), which a CA is known by in join tokens.
+/// The SHA-256 of a certificate's public key (SPKI). Join tokens use it to pin the CA.
 ///
 /// # Errors
-/// No certificate.
+/// Fails if the certificate is malformed.
 pub(super) fn spki_hash(certificate: &CertificateDer<'_>) -> Result<[u8; 32], TrustError> {
     let spki = spki(certificate)?;
     Ok(digest(&SHA256, &spki).as_ref().try_into().expect("a SHA-256 has 32 bytes"))
@@ -201,6 +203,8 @@ mod tests {
         assert!(
             ca.issue(PeerName { cluster_id: 1, node_id: 7 }, node.public_key_raw(), NOW, CERTIFICATE_LIFE).is_err()
         );
-        assert!(!format!("{ca:?}").contains("KeyPair"), "no key in what is logged");
+        assert!(!format!("{ca:?}").contains("KeyPair"), "the debug output omits the key");
     }
 }
+
+//~ Issued>IssuedCertificate CERTIFICATE_LIFE>CERTIFICATE_LIFETIME life>lifetime a_certificate_names_its_node_and_a_key_is_its_cas>certificate_names_its_node_and_key_must_match_the_ca

@@ -1,5 +1,5 @@
-//! [`ClusterTime`]: the time by most voters' clocks. What lasts, like certificates and join tokens, is made by it: this machine's
-//! own clock may be wrong for a moment, and what was made then would be wrong for months.
+//! [`ClusterTime`]: the time on which a majority of voters agree.
+//! Certificates and join tokens are dated by it, because a briefly wrong local clock would leave them wrong for months.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,18 +10,18 @@ use tokio::{sync::watch, time::timeout};
 
 use super::now_ms;
 
-/// How long it is waited for the others to say what their clocks show: they say so every second.
+/// How long to wait for the other nodes' clock readings, which arrive once a second.
 const HEARD_WITHIN: Duration = Duration::from_secs(2);
 
-/// No time that most voters agree on.
+/// A majority of voters has not agreed on the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it is not known what time it is: most voters' clocks were not heard yet, or do not agree to a day. Set them \
-     (timedatectl set-ntp true); radioctl status says whose is wrong"
+    "the cluster time is unknown: most voters have not reported their clocks yet, or the clocks differ by more than a day. \
+    Set them (timedatectl set-ntp true); radioctl status shows which clock is wrong"
 )]
 pub struct NoTime;
 
-/// What most voters' clocks showed, and when that was, by a clock that nobody sets.
+/// The cluster time at a moment on the monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reading {
     clock_ms: u64,
@@ -29,37 +29,37 @@ struct Reading {
 }
 
 impl Reading {
-    /// What they show at another moment.
+    /// Extrapolates the reading to `now`.
     fn shown_ms(self, now: Moment) -> u64 {
         let passed_ms = u64::try_from(now.since(self.at).as_millis()).unwrap_or(u64::MAX);
         self.clock_ms.saturating_add(passed_ms)
     }
 }
 
-/// The time by most voters' clocks, as this node last knew it. Cheap to clone, all clones are one.
+/// The time on which a majority of voters last agreed, extrapolated to now. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterTime {
     agreed: Arc<watch::Sender<Option<Reading>>>,
 }
 
 impl ClusterTime {
-    /// Takes in what most voters' clocks show now; `None`: they do not agree.
+    /// Records the time on which a majority agrees now, or `None` if the clocks disagree.
     pub fn settle(&self, agreed_ms: Option<u64>) {
         let reading = agreed_ms.map(|clock_ms| Reading { clock_ms, at: Clock::Machine.now() });
         self.agreed.send_replace(reading);
     }
 
-    /// The time that most voters agree on, in milliseconds since 1970. Of an hour ago it is as good as of now: this
-    /// machine's own clock has no part in it.
+    /// The cluster time in milliseconds since 1970. An old reading stays accurate, because it advances with the
+    /// monotonic clock and not the local wall clock.
     #[must_use]
     pub fn agreed_ms(&self) -> Option<u64> {
         self.agreed.value().map(|reading| reading.shown_ms(Clock::Machine.now()))
     }
 
-    /// The time that most voters agree on, waiting a moment for a node that has just started; in seconds since 1970.
+    /// The cluster time in seconds since 1970. Waits briefly for it on a node that has just started.
     ///
     /// # Errors
-    /// [`NoTime`].
+    /// Fails if the cluster time is still unknown after the wait.
     pub async fn agreed_s(&self) -> Result<u64, NoTime> {
         let mut agreed = self.agreed.subscribe();
         let heard = timeout(HEARD_WITHIN, agreed.until(Option::is_some)).await;
@@ -67,13 +67,14 @@ impl ClusterTime {
         Ok(reading.shown_ms(Clock::Machine.now()) / 1_000)
     }
 
-    /// The best guess, in milliseconds since 1970: this machine's own clock where others are not heard.
+    /// The cluster time if known, and the local clock otherwise, in milliseconds since 1970.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.agreed_ms().unwrap_or_else(now_ms)
     }
 
-    /// By this machine's clock, and by most voters'. Others' certificates must be valid by one of them: either may be wrong.
+    /// The local time and the cluster time. A peer's certificate need only be valid by one of them, because either may
+    /// be wrong.
     pub(super) fn times(&self) -> [UnixTime; 2] {
         [now_ms(), self.now_ms()].map(|ms| UnixTime::since_unix_epoch(Duration::from_millis(ms)))
     }
@@ -103,3 +104,5 @@ mod tests {
         assert!(here >= own / 1_000 && there < 1_060, "{here} {there}");
     }
 }
+
+//~ HEARD_WITHIN>READING_TIMEOUT NoTime>ClusterTimeUnknown settle>set shown_ms>time_at_ms heard>received a_reading_grows_with_the_time_that_passes_and_with_nothing_else>reading_advances_with_the_monotonic_clock what_most_clocks_show_goes_before_this_machines_own>cluster_time_overrides_the_local_clock

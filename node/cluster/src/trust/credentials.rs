@@ -1,4 +1,4 @@
-//! [`Credentials`]: what a node shows the others, in one file, so that key and certificate are always of each other.
+//! [`Credentials`]: a node's key and certificate. They are stored in one file, so that they always match.
 
 use std::{path::Path, sync::Arc};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Issued, PeerName, TrustError, Validity, files};
 
-/// A node's key, its certificate, and that of the CA which gave it.
+/// A node's private key, its certificate, and the issuing CA's certificate.
 pub struct Credentials {
     name: PeerName,
     certificate: CertificateDer<'static>,
@@ -19,7 +19,7 @@ pub struct Credentials {
     validity: Validity,
 }
 
-/// The file: PEM in JSON, for `jq -r .certificate | openssl x509 -text`.
+/// The file format: PEM inside JSON. Inspect it with `jq -r .certificate | openssl x509 -text`.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     certificate: String,
@@ -31,7 +31,7 @@ struct Stored {
 
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Never the key.
+        // Omit the private key.
         f.debug_struct("Credentials")
             .field("name", &self.name.to_string())
             .field("validity", &self.validity)
@@ -40,10 +40,10 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// What was issued for a key of this node, by the CA of this certificate.
+    /// Combines this node's key with the certificate that `ca` issued for it.
     ///
     /// # Errors
-    /// A certificate that names no node, or is not of this key.
+    /// Fails if the certificate names no node or does not match the key.
     pub fn new(key: &KeyPair, issued: Issued, ca: CertificateDer<'static>) -> Result<Self, TrustError> {
         Self::assemble(key.serialize_pem(), issued, ca)
     }
@@ -55,14 +55,14 @@ impl Credentials {
         let der = PrivatePkcs8KeyDer::from_pem_slice(key_pem.as_bytes()).map_err(|error| wrong(error.to_string()))?;
         let signer = rustls::crypto::ring::sign::any_ecdsa_type(&PrivateKeyDer::Pkcs8(der))
             .map_err(|error| wrong(error.to_string()))?;
-        // The CA's own certificate goes along: who joins knows it by its hash only.
+        // Include the CA certificate in the chain, because a joining node knows only its hash.
         let certified = CertifiedKey::new(vec![certificate.clone(), ca.clone()], signer);
         certified.keys_match().map_err(|error| wrong(error.to_string()))?;
         let certified = Arc::new(certified);
         Ok(Self { name, certificate, ca, key_pem, certified, validity })
     }
 
-    /// Who the certificate says that this node is.
+    /// The node that the certificate names.
     #[must_use]
     pub fn name(&self) -> PeerName {
         self.name
@@ -74,7 +74,7 @@ impl Credentials {
         &self.ca
     }
 
-    /// When the certificate is valid.
+    /// The certificate's validity period.
     #[must_use]
     pub fn validity(&self) -> Validity {
         self.validity
@@ -102,7 +102,7 @@ impl Credentials {
             key: self.key_pem.clone(),
             validity: self.validity,
         };
-        files::write(path, &serde_json::to_string_pretty(&stored).expect("text and numbers are JSON"))
+        files::write(path, &serde_json::to_string_pretty(&stored).expect("strings and numbers always serialize"))
     }
 }
 
@@ -132,6 +132,8 @@ mod tests {
         let other = KeyPair::generate().unwrap();
         assert!(Credentials::new(&other, issued, ca.certificate().clone()).is_err());
         std::fs::write(&path, "{}").unwrap();
-        assert!(Credentials::load(&path).unwrap_err().to_string().contains("join anew"));
+        assert!(Credentials::load(&path).unwrap_err().to_string().contains("join again"));
     }
 }
+
+//~ Stored>CredentialsFile made>new_credentials they_come_back_from_their_file_and_another_key_does_not_fit>credentials_round_trip_and_reject_another_key

@@ -1,46 +1,46 @@
-//! What can be wrong with keys and certificates.
+//! The error type for keys and certificates.
 
 use std::path::PathBuf;
 
-/// What is wrong with a key, a certificate, or the file that it is in.
+/// A problem with a key, a certificate or the file that holds it.
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
-    /// The system's.
-    #[error("{path}: {source}; keys and certificates are kept in the data folder, which must be this user's")]
+    /// A file cannot be read or written.
+    #[error("{path}: {source}; keys and certificates are kept in the data folder, which this user must own")]
     File {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The IO error.
         source: std::io::Error,
     },
-    /// Cannot be understood.
-    #[error("{path}: {reason}; if it cannot be brought back from a copy, remove the node and let it join anew")]
+    /// A file cannot be parsed.
+    #[error("{path}: {reason}; restore the file from a copy, or remove the node and let it join again")]
     Damaged {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The parse error.
         reason: String,
     },
-    /// A certificate of another node: a folder that was put together from two.
+    /// The certificate belongs to another node, because two data folders were mixed.
     #[error("{path} is the certificate of {found}, and this node is {own}; do not mix data folders")]
     NotOwn {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Whose it is.
+        /// The node that the certificate names.
         found: String,
-        /// Whose it should be.
+        /// This node's name.
         own: String,
     },
-    /// The cryptography's.
+    /// A cryptographic operation failed.
     #[error("{what}: {reason}")]
     Crypto {
-        /// What was to be done.
+        /// The operation.
         what: &'static str,
-        /// Why not.
+        /// Why it failed.
         reason: String,
     },
-    /// No randomness.
-    #[error("the system gives no random numbers: {0}")]
+    /// The system's random number generator failed.
+    #[error("cannot get random numbers from the system: {0}")]
     Random(String),
 }
 
@@ -49,3 +49,5 @@ impl TrustError {
         move |error| Self::Crypto { what, reason: error.to_string() }
     }
 }
+
+//~ NotOwn>WrongNode

@@ -1,4 +1,4 @@
-//! Files that only this user reads, whole or not there.
+//! Atomic writes of files that only the owner can read.
 
 use std::{
     fs::{self, File},
@@ -11,14 +11,14 @@ use data_encoding::BASE64;
 
 use super::TrustError;
 
-/// Characters of a line of PEM.
+/// Characters per line of PEM.
 const PEM_LINE: usize = 64;
 
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> TrustError {
     move |source| TrustError::File { path: path.into(), source }
 }
 
-/// Reads a file; `None` where there is none.
+/// Reads a file. `None` if it does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<String>, TrustError> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
@@ -27,14 +27,14 @@ pub(super) fn read(path: &Path) -> Result<Option<String>, TrustError> {
     }
 }
 
-/// Writes a file with mode 0600 in a folder with mode 0700, on the disk when this returns.
+/// Atomically writes and syncs a file with mode 0600. A missing folder is created with mode 0700.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), TrustError> {
     let write = || {
         let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
         if !folder.exists() {
             fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         }
-        // Temporary files have mode 0600 from their first moment.
+        // The temporary file is created with mode 0600, so other users can never read it.
         let mut file = tempfile::NamedTempFile::new_in(folder)?;
         file.as_file().set_permissions(fs::Permissions::from_mode(0o600))?;
         file.write_all(text.as_bytes())?;
@@ -53,7 +53,7 @@ pub(super) fn remove(path: &Path) -> Result<(), TrustError> {
     }
 }
 
-/// DER as PEM.
+/// Encodes DER as PEM.
 pub(super) fn pem(label: &str, der: &[u8]) -> String {
     let text = BASE64.encode(der);
     let mut pem = format!("-----BEGIN {label}-----\n");
@@ -91,3 +91,5 @@ mod tests {
         assert_eq!(back.as_ref(), der);
     }
 }
+
+//~ nobody_else_reads_what_is_written>files_are_private pem_is_what_others_read>pem_is_readable_by_rustls

@@ -1,4 +1,4 @@
-//! [`Keyring`]: what this node has for keys and certificates now, and whether it speaks TLS with the others.
+//! [`Keyring`]: this node's current keys and certificates, and whether it uses TLS with its peers.
 
 use std::{
     path::{Path, PathBuf},
@@ -24,21 +24,21 @@ use super::{
 };
 use crate::tls::provider;
 
-/// What connections between nodes begin with on top of TLS.
+/// Connections between nodes use HTTP/2.
 const ALPN: &[u8] = b"h2";
 
-/// How this node speaks with the others.
+/// Whether connections between nodes use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wire {
-    /// Without TLS, by the administrator's word.
+    /// Plaintext only, because the administrator chose so.
     Plain,
-    /// With TLS where the other can, while the cluster changes to it.
+    /// TLS where the peer supports it, while the cluster migrates to TLS.
     Both,
-    /// With TLS only.
+    /// TLS only.
     Tls,
 }
 
-/// A node's keys and certificates; cheap to clone, all clones are one. New handshakes use what was installed last.
+/// A node's keys and certificates. Clones share them. New handshakes use the most recently installed ones.
 #[derive(Clone)]
 pub struct Keyring {
     inner: Arc<Inner>,
@@ -60,10 +60,10 @@ impl std::fmt::Debug for Keyring {
 }
 
 impl Keyring {
-    /// What is in a data folder, for this node. Nothing there: it speaks plain.
+    /// Loads this node's keyring from a data folder. Without credentials, the node uses plaintext.
     ///
     /// # Errors
-    /// [`TrustError`]: unreadable, damaged, or another node's.
+    /// Fails if the files are unreadable, are damaged or belong to another node.
     pub fn open(data_dir: &Path, identity: &Identity) -> Result<Self, TrustError> {
         let folder = data_dir.join("tls");
         let name = PeerName::from(identity);
@@ -75,9 +75,9 @@ impl Keyring {
         let key_path = folder.join("ca.key");
         let authority = match (&credentials, files::read(&key_path)?) {
             (Some(credentials), Some(key)) => {
-                // One of a CA that was replaced while this node was off is not used.
+                // Ignore the key of a CA that was replaced while this node was down.
                 let authority = Authority::from_key(name.cluster_id, &key, credentials.ca().clone());
-                authority.inspect_err(|error| tracing::warn!(path = %key_path.display(), %error, "left aside")).ok()
+                authority.inspect_err(|error| tracing::warn!(path = %key_path.display(), %error, "ignoring an unusable CA key")).ok()
             }
             _ => None,
         };
@@ -98,43 +98,43 @@ impl Keyring {
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Who this node is.
+    /// This node's cluster id and node id.
     #[must_use]
     pub fn name(&self) -> PeerName {
         self.inner.name
     }
 
-    /// The time by most voters' clocks.
+    /// The time on which a majority of voters agree.
     #[must_use]
     pub fn time(&self) -> &ClusterTime {
         &self.inner.time
     }
 
-    /// How this node speaks with the others now.
+    /// The current TLS mode.
     #[must_use]
     pub fn wire(&self) -> Wire {
         self.inner.wire.value()
     }
 
-    /// As it changes; also told when a certificate was renewed.
+    /// Subscribes to the TLS mode. Receivers are also notified when the certificate is renewed.
     #[must_use]
     pub fn watch_wire(&self) -> watch::Receiver<Wire> {
         self.inner.wire.subscribe()
     }
 
-    /// What it shows the others; `None` in a plain cluster.
+    /// This node's key and certificate. `None` in a plaintext cluster.
     #[must_use]
     pub fn credentials(&self) -> Option<Arc<Credentials>> {
         self.inner.credentials.load_full()
     }
 
-    /// The cluster's CA with its key, where this node has it.
+    /// The cluster's CA, if this node has its key.
     #[must_use]
     pub fn authority(&self) -> Option<Arc<Authority>> {
         self.inner.authority.load_full()
     }
 
-    /// Does what is on disk first, where a slow one holds nobody up.
+    /// Runs a change that writes to disk on a blocking thread, so that a slow disk does not stall the runtime.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -148,8 +148,8 @@ impl Keyring {
         done.unwrap_or_else(|error| Err(TrustError::File { path: path.clone(), source: std::io::Error::other(error) }))
     }
 
-    /// Takes credentials into use, on disk first; the first ones of a node in a plain cluster leave plain connections
-    /// possible.
+    /// Stores and then activates credentials. In a plaintext cluster, the first credentials still allow plaintext
+    /// connections.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -157,7 +157,8 @@ impl Keyring {
         let inner = &*self.inner;
         let wire = match self.wire() {
             Wire::Plain => {
-                // Before the certificate: with both on disk, and a crash, the others must still get in.
+                // Write the marker before the certificate, so that plaintext peers can still connect after a crash
+                // between the two.
                 files::write(&inner.folder.join("plain-too"), "")?;
                 Wire::Both
             }
@@ -172,7 +173,7 @@ impl Keyring {
         Ok(())
     }
 
-    /// Puts the credentials of a node that is being born into its folder.
+    /// Writes the credentials of a new node into its data folder.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -187,7 +188,7 @@ impl Keyring {
         files::remove(&folder.join("joining.key"))
     }
 
-    /// Removes what another node had in a data folder.
+    /// Removes a previous node's keys and certificates from a data folder.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -196,7 +197,7 @@ impl Keyring {
         ["node.json", "ca.key", "plain-too"].iter().try_for_each(|name| files::remove(&folder.join(name)))
     }
 
-    /// Puts what a new node has in another data folder in the place of what there was in this one. Doing it again does no harm.
+    /// Replaces the keys and certificates in `data_dir` with those in the data folder `by`. Idempotent.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -210,7 +211,7 @@ impl Keyring {
         })
     }
 
-    /// The key of a node that joins: made once, and kept until it has its certificate.
+    /// The key of a joining node. It is generated once and kept on disk until the node has its certificate.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -221,12 +222,12 @@ impl Keyring {
         {
             return Ok(key);
         }
-        let key = KeyPair::generate().map_err(TrustError::crypto("making this node's key"))?;
+        let key = KeyPair::generate().map_err(TrustError::crypto("generating this node's key"))?;
         files::write(&path, &key.serialize_pem())?;
         Ok(key)
     }
 
-    /// Takes the CA's key into use, on disk first.
+    /// Stores and then activates the CA key.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -236,7 +237,7 @@ impl Keyring {
         Ok(())
     }
 
-    /// Refuses plain connections from now on; nothing in a plain cluster.
+    /// Ends the migration to TLS, so that plaintext connections are rejected. Does nothing in a plaintext cluster.
     ///
     /// # Errors
     /// [`TrustError`].
@@ -248,23 +249,23 @@ impl Keyring {
         Ok(())
     }
 
-    /// How TLS is spoken with those who call; `None` in a plain cluster.
+    /// The TLS configuration for incoming peer connections. `None` in a plaintext cluster.
     #[must_use]
     pub fn server_config(&self) -> Option<Arc<ServerConfig>> {
         self.credentials()?;
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])
-            .expect("ring has TLS 1.3's suites")
+            .expect("ring supports TLS 1.3")
             .with_client_cert_verifier(Arc::new(CallerVerifier::new(self.clone())))
             .with_cert_resolver(Arc::new(Shown(self.clone())));
         config.alpn_protocols = vec![ALPN.into()];
-        // Every connection shows its certificate: none is resumed.
+        // Disable resumption, so that every connection presents its certificate.
         config.send_tls13_tickets = 0;
         config.session_storage = Arc::new(NoServerSessionStorage {});
         Some(Arc::new(config))
     }
 
-    /// How TLS is spoken with the node that is meant; `None` in a plain cluster.
+    /// The TLS configuration for connecting to the node `expected`. `None` in a plaintext cluster.
     #[must_use]
     pub fn client_config(&self, meant: PeerName) -> Option<Arc<ClientConfig>> {
         self.credentials()?;
@@ -273,8 +274,10 @@ impl Keyring {
         Some(settled(builder.with_client_cert_resolver(Arc::new(Shown(self.clone())))))
     }
 
-    /// How the node that is meant is asked what its clock shows: while this is not known, it cannot be said whether its
-    /// certificate has ended. This node shows none, so that nothing else is answered. `None` in a plain cluster.
+    /// The TLS configuration for reading the clock of the node `expected`. `None` in a plaintext cluster.
+    ///
+    /// It accepts expired certificates, because expiry cannot be judged while the time is unknown. It presents no
+    /// client certificate, so the connection is useless for peer RPCs.
     #[must_use]
     pub fn clock_config(&self, meant: PeerName) -> Option<Arc<ClientConfig>> {
         self.credentials()?;
@@ -282,16 +285,16 @@ impl Keyring {
     }
 }
 
-/// A call to a node that shows what this verifier takes.
+/// Starts a TLS 1.3 client configuration that uses `verifier`.
 pub(super) fn calling(verifier: Arc<dyn ServerCertVerifier>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
     ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
-        .expect("ring has TLS 1.3's suites")
+        .expect("ring supports TLS 1.3")
         .dangerous()
         .with_custom_certificate_verifier(verifier)
 }
 
-/// What all of this program's calls to nodes have in common.
+/// Applies the options that all connections to other nodes share.
 pub(super) fn settled(mut config: ClientConfig) -> Arc<ClientConfig> {
     config.alpn_protocols = vec![ALPN.into()];
     config.enable_sni = false;
@@ -299,7 +302,7 @@ pub(super) fn settled(mut config: ClientConfig) -> Arc<ClientConfig> {
     Arc::new(config)
 }
 
-/// Shows the certificate that is installed at the moment of the handshake.
+/// Presents the certificate that is installed at the time of the handshake.
 #[derive(Debug)]
 struct Shown(Keyring);
 
@@ -324,3 +327,5 @@ impl ResolvesClientCert for Shown {
         self.now().is_some()
     }
 }
+
+//~ Wire>TlsMode wire#0>tls_mode wire#5>tls_mode wire#2>tls_mode watch_wire>watch_tls_mode on_disk>run_blocking found#5>initialise forget>clear meant>expected calling>client_builder settled>finish_client_config Shown>CertificateResolver now>current

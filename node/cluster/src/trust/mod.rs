@@ -1,5 +1,5 @@
-//! Who is who between nodes: the cluster's own CA, each node's certificate, join tokens. What TLS needs of them, and
-//! nothing of connections: these are made in `peer` alone.
+//! Authentication between nodes: the cluster's own CA, node certificates and join tokens.
+//! This module provides the TLS configurations; `peer` opens the connections.
 
 mod ca;
 mod cluster_time;
@@ -30,7 +30,7 @@ pub use verify::{Distrust, JoinVerifier, distrust, explain};
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The time by this machine's clock, in milliseconds since 1970: for what people compare with theirs.
+/// This machine's wall clock, in milliseconds since 1970. Use it for times that people compare with their own clocks.
 #[must_use]
 pub fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! [`PeerName`]: what a certificate says of a node.
+//! [`PeerName`]: the identity in a node's certificate.
 
 use autoradio_machine::{ClusterId, NodeId, hex_id};
 use autoradio_store::Identity;
@@ -9,18 +9,18 @@ const SCHEME: &str = "autoradio://";
 /// A node of a cluster, as certificates name it: `autoradio://CLUSTER/NODE`, both in hex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerName {
-    /// The cluster.
+    /// The cluster's id.
     pub cluster_id: ClusterId,
-    /// The node.
+    /// The node's id.
     pub node_id: NodeId,
 }
 
 impl PeerName {
-    /// The name in a certificate; `None` where it is no node's.
+    /// The node that a certificate names. `None` if it is not a node certificate.
     #[must_use]
     pub fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
         let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
-        // Exactly one: a certificate of two nodes is of neither.
+        // A certificate with more than one name is ambiguous, and is rejected.
         let mut names = certificate.valid_uri_names();
         let name = names.next()?.parse().ok()?;
         names.next().is_none().then_some(name)
@@ -46,7 +46,7 @@ impl std::str::FromStr for PeerName {
         let (cluster, node) = text.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/')).ok_or(())?;
         let hex = |text: &str| u64::from_str_radix(text, 16).map_err(|_| ());
         let name = Self { cluster_id: hex(cluster)?, node_id: hex(node)? };
-        // One way to write a name, or two texts would be one node.
+        // Accept only the canonical form, so that each node has exactly one name.
         if name.to_string() == text { Ok(name) } else { Err(()) }
     }
 }
@@ -65,3 +65,5 @@ mod tests {
         }
     }
 }
+
+//~ names_come_back_and_have_one_form>names_round_trip_and_must_be_canonical

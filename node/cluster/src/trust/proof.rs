@@ -1,8 +1,9 @@
-//! What a node proves: that it has a join token, and that it has the key which it asks a certificate for.
+//! Signatures with which a node proves that it holds a join token, and the private key for a requested certificate.
 //!
-//! A token's secret is the seed of a key pair (Ed25519); what is kept of it is the public key. The holder signs what it
-//! asks for together with a value that only the two ends of this TLS connection know (RFC 9266's exporter, under our
-//! own label), so that what it sent is of no use on any other connection, nor in a copy of the store.
+//! A token's secret is the seed of an Ed25519 key pair. The cluster stores only the public key, so a copy of the store
+//! does not reveal the token.
+//! The holder signs its request together with the TLS connection's exported keying material (as in RFC 9266, with a
+//! custom label). The signature therefore cannot be replayed on another connection.
 
 use autoradio_machine::{ClusterId, NodeId, TokenId};
 use rcgen::{KeyPair, SigningKey};
@@ -13,44 +14,44 @@ use ring::{
 
 use super::TrustError;
 
-/// What a connection's exporter is asked under.
+/// The label for the TLS keying material exporter.
 pub const EXPORTER_LABEL: &[u8] = b"EXPORTER-autoradio-join";
 
-/// Bytes of what the exporter gives.
+/// Length of the exported keying material.
 pub const EXPORTER_BYTES: usize = 32;
 
-/// Bytes of a token's secret.
+/// Length of a token's secret.
 pub(super) const SECRET_BYTES: usize = 16;
 
-/// What a node that joins says, and signs.
+/// The fields that a joining node signs with its token.
 #[derive(Clone, Copy, Debug)]
 pub struct JoinClaim<'a> {
-    /// What both ends of the connection know.
+    /// The TLS connection's exported keying material.
     pub exporter: &'a [u8; EXPORTER_BYTES],
-    /// The cluster.
+    /// The cluster to join.
     pub cluster_id: ClusterId,
-    /// The token.
+    /// The token's id.
     pub token: TokenId,
-    /// Its name.
+    /// The joining node's name.
     pub name: &'a str,
-    /// Its peer URLs.
+    /// The joining node's peer URLs.
     pub peer_urls: &'a [String],
-    /// Its public key.
+    /// The joining node's public key.
     pub public_key: &'a [u8],
 }
 
-/// Whose key is proven.
+/// The fields that a node signs to prove that it holds a private key.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyProof<'a> {
-    /// The cluster.
+    /// The node's cluster.
     pub cluster_id: ClusterId,
-    /// The node; 0 for one that has no id yet.
+    /// The node's id, or 0 if it has none yet.
     pub node_id: NodeId,
-    /// The public key.
+    /// The public key that the certificate is requested for.
     pub public_key: &'a [u8],
 }
 
-/// Parts with their lengths, so that no two lists make the same bytes.
+/// Concatenates length-prefixed parts, so that different lists never produce the same bytes.
 fn message(context: &str, parts: &[&[u8]]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for part in [&[context.as_bytes()], parts].concat() {
@@ -81,7 +82,7 @@ fn token_key(secret: &[u8; SECRET_BYTES]) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(seed.as_ref()).expect("a SHA-256 is as long as a seed")
 }
 
-/// What is kept of a token.
+/// The token's public key, which the cluster stores.
 pub(super) fn verify_key(secret: &[u8; SECRET_BYTES]) -> [u8; 32] {
     token_key(secret).public_key().as_ref().try_into().expect("an Ed25519 public key has 32 bytes")
 }
@@ -91,28 +92,28 @@ pub(super) fn sign(secret: &[u8; SECRET_BYTES], claim: &JoinClaim<'_>) -> Vec<u8
     token_key(secret).sign(&claim.message()).as_ref().to_vec()
 }
 
-/// Whether who made this claim has the token.
+/// Whether `signature` proves that the claim's author holds the token.
 #[must_use]
 pub fn check_join(claim: &JoinClaim<'_>, verify_key: &[u8; 32], signature: &[u8]) -> bool {
     UnparsedPublicKey::new(&ED25519, verify_key).verify(&claim.message(), signature).is_ok()
 }
 
-/// Signs a key proof with the key.
+/// Signs a key proof with the private key.
 ///
 /// # Errors
-/// The cryptography's.
+/// Fails if signing fails.
 pub fn sign_key(key: &KeyPair, proof: &KeyProof<'_>) -> Result<Vec<u8>, TrustError> {
     key.sign(&proof.message()).map_err(TrustError::crypto("signing with this node's key"))
 }
 
-/// Whether who sent a public key has the key.
+/// Whether `signature` proves that the sender holds the private key for `proof.public_key`.
 #[must_use]
 pub fn check_key(proof: &KeyProof<'_>, signature: &[u8]) -> bool {
     let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, proof.public_key);
     key.verify(&proof.message(), signature).is_ok()
 }
 
-/// What a public key is known by.
+/// The SHA-256 that identifies a public key.
 #[must_use]
 pub fn key_hash(public_key: &[u8]) -> [u8; 32] {
     digest(&SHA256, public_key).as_ref().try_into().expect("a SHA-256 has 32 bytes")
@@ -157,3 +158,5 @@ mod tests {
         assert!(!check_key(&KeyProof { public_key: b"", ..proof }, &signature));
     }
 }
+
+//~ a_claim_is_good_for_its_connection_and_nothing_else>signature_covers_the_connection_and_every_field a_key_is_proven_by_who_has_it>key_proof_needs_the_private_key

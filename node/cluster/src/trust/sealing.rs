@@ -1,4 +1,4 @@
-//! [`SealingKey`]: for secrets that go through the store, and so into every log, snapshot and backup.
+//! [`SealingKey`]: encrypts secrets in the store, which is copied into every log, snapshot and backup.
 
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
@@ -7,7 +7,7 @@ use ring::{
 
 use super::{TrustError, random};
 
-/// What all nodes of a cluster have, and no backup. It follows from the CA's key, and tells nothing of that.
+/// A key that every node of a cluster can obtain and that no backup contains. It is derived one-way from the CA key.
 #[derive(Clone)]
 pub struct SealingKey(pub(crate) [u8; 32]);
 
@@ -24,10 +24,11 @@ impl SealingKey {
         LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &self.0).expect("AES-256 takes 32 bytes"))
     }
 
-    /// Encrypts what is to be kept under `name`: a random nonce, then AES-256-GCM.
+    /// Encrypts a secret to be stored under `name`. The output is a random nonce followed by the AES-256-GCM
+    /// ciphertext.
     ///
     /// # Errors
-    /// [`TrustError`]: there is no randomness.
+    /// Fails if the system's random number generator fails.
     pub fn seal(&self, name: &str, mut secret: Vec<u8>) -> Result<Vec<u8>, TrustError> {
         let nonce = random::<NONCE_LEN>()?;
         let sealed =
@@ -36,7 +37,7 @@ impl SealingKey {
         Ok([&nonce[..], &secret].concat())
     }
 
-    /// The secret; `None` where it was sealed with another key, under another name, or was changed.
+    /// Decrypts a secret. `None` if it was sealed with another key or name, or has been modified.
     #[must_use]
     pub fn open(&self, name: &str, sealed: &[u8]) -> Option<Vec<u8>> {
         let (nonce, rest) = sealed.split_first_chunk()?;
@@ -65,3 +66,5 @@ mod tests {
         assert_eq!(Authority::create(7).unwrap().sealing_key().open("a", &sealed), None);
     }
 }
+
+//~ only_who_has_the_same_ca_opens_it_and_only_under_its_name>opening_needs_the_same_ca_and_name

@@ -1,5 +1,6 @@
-//! Where a join token comes from: a file, standard input, systemd's credentials, a person. Never the command line, which
-//! every user of the machine reads (`ps`), nor the environment, which is inherited.
+//! Reads a join token from a file, standard input, a systemd credential or the terminal.
+//! It is never taken from the command line, which all users can see with `ps`, or from the environment, which child
+//! processes inherit.
 
 use std::{
     fs::File,
@@ -15,38 +16,39 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 
 use super::{JoinToken, TokenError};
 
-/// The name that systemd's `LoadCredential=` gives it (systemd.exec(5)).
+/// The credential's name in systemd's `LoadCredential=`; see systemd.exec(5).
 const CREDENTIAL: &str = "join-token";
 
-/// A token has 75 letters.
+/// A generous limit on the input. A token has 75 characters.
 const TOKEN_BYTES_MAX: u64 = 4_096;
 
-/// How long a program that has this one's standard input may take to say it.
+/// How long to wait for a token on a piped standard input.
 const PIPE_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Why there is no token.
+/// Why no join token could be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// The system's.
+    /// Reading the input failed.
     #[error("the join token could not be read from {from}: {source}")]
     Read {
-        /// Where from.
+        /// The name of the input.
         from: String,
-        /// Why.
+        /// The IO error.
         source: io::Error,
     },
-    /// What was read.
+    /// The input is not a valid token.
     #[error(transparent)]
     Token(#[from] TokenError),
-    /// Nobody to ask.
+    /// No token was given, and there is no terminal to prompt on.
     #[error(
-        "a join token is needed, and there is no terminal to ask for it: give it by --token-file FILE, by --token-file - \
-         on standard input, or as systemd's credential {CREDENTIAL}. radioctl token create, on a member, makes one"
+        "a join token is needed, and there is no terminal to ask for it: pass --token-file FILE, --token-file - \
+        for standard input, or the systemd credential {CREDENTIAL}. To create a token, run radioctl token create on a member"
     )]
     Nobody,
 }
 
-/// Reads a join token: from `file` (`-`: standard input), else from systemd's credentials, else from the terminal or a pipe.
+/// Reads a join token from `file` (`-` is standard input). Without a file, it tries systemd's credentials, then the
+/// terminal or a pipe.
 ///
 /// # Errors
 /// [`SecretError`].
@@ -73,20 +75,20 @@ fn bounded(from: impl Read, name: &str) -> Result<String, SecretError> {
     text.map_err(|source| SecretError::Read { from: name.into(), source })
 }
 
-/// A line that comes through a pipe; `None` where none does. Whoever left standard input open does not stop this process.
+/// Reads a line from a piped standard input. `None` after a timeout, so that an idle open pipe cannot block startup.
 fn piped() -> Option<String> {
     let (tell, told) = mpsc::channel();
-    // It ends with the process where nothing comes.
+    // If no input arrives, this thread lives until the process exits.
     thread::spawn(move || {
         let mut line = String::new();
         let read = io::stdin().lock().take(TOKEN_BYTES_MAX).read_line(&mut line);
-        // Nobody listens any more once the time is over.
+        // The receiver is gone after the timeout.
         let _late = tell.send(read.is_ok().then_some(line));
     });
     told.recv_timeout(PIPE_PATIENCE).ok().flatten()
 }
 
-/// Asks the person, without showing what is typed.
+/// Prompts for the token without echoing it.
 fn ask() -> Result<String, SecretError> {
     let failed = |source| SecretError::Read { from: "the terminal".into(), source };
     let _quiet = Quiet::begin().map_err(failed)?;
@@ -98,7 +100,7 @@ fn ask() -> Result<String, SecretError> {
     Ok(line)
 }
 
-/// A terminal that shows nothing of what is typed, until dropped.
+/// Disables terminal echo until dropped.
 struct Quiet(Termios);
 
 impl Quiet {
@@ -114,7 +116,7 @@ impl Quiet {
 impl Drop for Quiet {
     fn drop(&mut self) {
         if let Err(error) = tcsetattr(io::stdin(), OptionalActions::Now, &self.0) {
-            tracing::warn!(%error, "the terminal could not be set back; type: reset");
+            tracing::warn!(%error, "cannot restore the terminal settings; run: reset");
         }
     }
 }
@@ -141,3 +143,5 @@ mod tests {
         assert!(read_token(Some(&dir.path().join("none")), None).is_err());
     }
 }
+
+//~ PIPE_PATIENCE>PIPE_TIMEOUT Nobody>Missing tell>sender told>receiver ask>prompt Quiet>EchoGuard _quiet>_echo_off piped>read_pipe bounded>read_bounded

@@ -1,4 +1,4 @@
-//! [`JoinToken`]: one word that lets one node into a cluster.
+//! [`JoinToken`]: a single-use secret that admits one node to a cluster.
 
 use autoradio_machine::TokenId;
 use data_encoding::{BASE32_NOPAD, Encoding};
@@ -11,20 +11,21 @@ use super::{
     random,
 };
 
-/// What tokens begin with: what it is, and in which form.
+/// Identifies a join token and its format version.
 const PREFIX: &str = "arj1";
 
-/// Bytes of the CA's hash in a token. Half a SHA-256 is as hard to match as the secret is to guess.
+/// Length of the truncated CA hash. Matching half a SHA-256 is as hard as guessing the secret.
 pub(super) const CA_HASH_BYTES: usize = 16;
 
 const ID_BYTES: usize = 8;
 const CHECKSUM_BYTES: usize = 4;
 const BODY_BYTES: usize = CA_HASH_BYTES + ID_BYTES + SECRET_BYTES;
 
-/// Letters and digits that no font confuses much, and no case: it may have to be typed. One word for a double click.
+/// Base32 is case-insensitive and has few confusable characters, so a token can be typed. A double click selects all of
+/// it.
 const LETTERS: Encoding = BASE32_NOPAD;
 
-/// A join token: the hash of the CA's key, a number, and a secret.
+/// A join token: the hash of the CA's public key, an id and a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JoinToken {
     ca_hash: [u8; CA_HASH_BYTES],
@@ -32,60 +33,60 @@ pub struct JoinToken {
     secret: [u8; SECRET_BYTES],
 }
 
-/// What is no join token.
+/// Why a string is not a valid join token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// Something else.
-    #[error("this is no join token: one begins with {PREFIX}; make one on a member: radioctl token create")]
+    /// The string lacks the token prefix.
+    #[error("this is not a join token: tokens begin with {PREFIX}; create one on a member: radioctl token create")]
     Foreign,
-    /// A letter too few, too many, or wrong.
-    #[error("the join token is mistyped or cut off: its checksum does not fit; copy it whole, as radioctl printed it")]
+    /// A character is missing, extra or wrong.
+    #[error("the join token is mistyped or cut off: its checksum does not match; copy it exactly as radioctl printed it")]
     Mistyped,
 }
 
 impl std::fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Never the secret.
+        // Omit the secret.
         write!(f, "JoinToken({:016x})", self.id)
     }
 }
 
 impl JoinToken {
-    /// A new token for the cluster of this CA.
+    /// Generates a token for the cluster that has this CA.
     ///
     /// # Errors
-    /// No randomness, or no certificate.
+    /// Fails if the random number generator fails or the certificate is malformed.
     pub fn create(ca: &CertificateDer<'_>) -> Result<Self, TrustError> {
         let hash = ca::spki_hash(ca)?;
         let ca_hash = *hash.first_chunk().expect("a SHA-256 is longer");
         Ok(Self { ca_hash, id: u64::from_be_bytes(random()?), secret: random()? })
     }
 
-    /// Its number, which is no secret.
+    /// The token's id, which is not secret.
     #[must_use]
     pub fn id(&self) -> TokenId {
         self.id
     }
 
-    /// What the CA of its cluster is known by.
+    /// The truncated hash that pins the cluster's CA.
     #[must_use]
     pub fn ca_hash(&self) -> [u8; CA_HASH_BYTES] {
         self.ca_hash
     }
 
-    /// What the cluster keeps of it.
+    /// The token's public key, which the cluster stores.
     #[must_use]
     pub fn verify_key(&self) -> [u8; 32] {
         proof::verify_key(&self.secret)
     }
 
-    /// Proves, for one connection, that this node has it.
+    /// Signs a claim to prove, on one connection, that this node holds the token.
     #[must_use]
     pub fn sign(&self, claim: &JoinClaim<'_>) -> Vec<u8> {
         proof::sign(&self.secret, claim)
     }
 
-    /// The word. A secret: for the person who asked for it, and nobody's log.
+    /// The token as text. It contains the secret: show it only to the user who requested it, and never log it.
     #[must_use]
     pub fn reveal(&self) -> String {
         let body = [&self.ca_hash[..], &self.id.to_be_bytes(), &self.secret].concat();
@@ -132,7 +133,7 @@ mod tests {
         assert!(word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()), "{word}");
         assert_eq!(word.len(), 75);
         assert_eq!(word.parse(), Ok(token.clone()));
-        assert_eq!(format!(" {}\n", word.to_uppercase()).parse(), Ok(token.clone()), "in capitals, with a line's end");
+        assert_eq!(format!(" {}\n", word.to_uppercase()).parse(), Ok(token.clone()), "case and whitespace are ignored");
         assert_ne!(token, self::token());
         assert!(!format!("{token:?}").contains(&word[40..60]), "the secret is not shown");
     }
@@ -150,3 +151,5 @@ mod tests {
         assert_eq!("".parse::<JoinToken>(), Err(TokenError::Foreign));
     }
 }
+
+//~ LETTERS>ENCODING Foreign>NotAToken slip>typo a_token_is_one_word_and_comes_back>token_is_one_word_and_round_trips every_slip_is_noticed>every_typo_is_detected

@@ -1,21 +1,21 @@
-//! [`Validity`]: when a certificate is valid, and when another is due.
+//! [`Validity`]: a certificate's validity period, and when to renew it.
 
 use std::time::Duration;
 
 use autoradio_policy::clocks;
 use serde::{Deserialize, Serialize};
 
-/// From when until when a certificate is valid, in seconds since 1970.
+/// A certificate's validity period, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Validity {
-    /// From when.
+    /// The first second of the period.
     pub not_before_s: u64,
-    /// Until when.
+    /// The last second of the period.
     pub not_after_s: u64,
 }
 
 impl Validity {
-    /// Of a certificate that is made now and lasts for `life`: for hosts whose clocks are behind, too.
+    /// The period for a certificate issued at `now_s`. It is backdated for hosts whose clocks are behind.
     #[must_use]
     pub fn from(now_s: u64, life: Duration) -> Self {
         Self {
@@ -24,15 +24,18 @@ impl Validity {
         }
     }
 
-    /// Whether it is valid now.
+    /// Whether `now_s` is within the period.
     #[must_use]
     pub fn holds(&self, now_s: u64) -> bool {
         (self.not_before_s..=self.not_after_s).contains(&now_s)
     }
 
-    /// Whether another is due: when two thirds of its life are over, give or take a tenth by `dice` (0 to 255), so that
-    /// nodes that were made together do not ask together. And when it is not valid yet: it was made by a clock that was
-    /// wrong for a moment, and others would refuse it until that time comes.
+    /// Whether the certificate should be renewed.
+    ///
+    /// Renewal is due after about two thirds of the lifetime. `jitter` (0 to 255) varies that by about a tenth, so that
+    /// nodes created together do not renew together.
+    /// A certificate that is not valid yet is due at once: it was issued by a wrong clock, and others would reject it
+    /// until its start.
     #[must_use]
     pub fn is_due(&self, now_s: u64, dice: u8) -> bool {
         let life_s = self.not_after_s.saturating_sub(self.not_before_s);
@@ -58,16 +61,18 @@ mod tests {
         assert_eq!(dues, [Some(54), Some(60), Some(66)], "in days");
     }
 
-    /// A clock was 80 days ahead for five seconds at a start: the certificate made then was refused for months.
+    /// A clock that is 80 days ahead for a few seconds must not leave a certificate that is rejected for months.
     #[test]
     fn one_of_the_future_is_due_at_once_and_so_is_one_of_the_past() {
         let ahead = made(NOW_S + 80 * DAY_S);
         assert!(ahead.is_due(NOW_S, 128) && !ahead.holds(NOW_S));
         let behind = made(0);
-        assert!(behind.is_due(NOW_S, 128) && !behind.holds(NOW_S), "by a clock that was never set");
+        assert!(behind.is_due(NOW_S, 128) && !behind.holds(NOW_S), "issued by a clock that was never set");
         assert!(
             made(NOW_S).holds(NOW_S - DAY_S) && !made(NOW_S).is_due(NOW_S - DAY_S, 128),
             "clocks may be a day apart"
         );
     }
 }
+
+//~ dice>jitter holds>contains_time life>lifetime life_s>lifetime_s made>issued_at another_is_due_after_two_thirds_of_its_life>renewal_is_due_after_two_thirds_of_the_lifetime one_of_the_future_is_due_at_once_and_so_is_one_of_the_past>future_and_expired_certificates_are_due_at_once

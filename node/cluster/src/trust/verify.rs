@@ -1,4 +1,4 @@
-//! Who the other side is, from its certificate. Names in DNS play no part: a node is its id.
+//! Certificate verifiers for connections between nodes. They identify a node by its id and ignore DNS names.
 
 use std::{
     fmt,
@@ -23,31 +23,31 @@ use super::{
 };
 use crate::tls::provider;
 
-/// Why the other side is not who it should be.
+/// Why a peer's certificate was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Distrust {
-    /// Not ours.
-    #[error("its certificate is not of this cluster's CA")]
+    /// Another CA issued the certificate.
+    #[error("its certificate was not issued by this cluster's CA")]
     OtherCa,
-    /// A right certificate in the wrong place.
-    #[error("its certificate is of {found}, and {meant} was meant")]
+    /// The certificate is valid but belongs to another node.
+    #[error("its certificate belongs to {found}, but {meant} was expected")]
     OtherNode {
-        /// Whose it is.
+        /// The node that the certificate names.
         found: String,
-        /// Who was meant.
+        /// The expected node.
         meant: String,
     },
-    /// A right CA, and no name.
+    /// The cluster's CA issued the certificate, but it is not a node certificate.
     #[error("its certificate names no node")]
     NoName,
-    /// Time.
-    #[error("its certificate has ended; are both clocks right?")]
+    /// The certificate has expired.
+    #[error("its certificate has expired; check the clocks of both machines")]
     Time,
-    /// Anything else.
-    #[error("its certificate is not fit: {0}")]
+    /// Any other verification error.
+    #[error("its certificate is invalid: {0}")]
     Unfit(String),
-    /// A CA that the token does not know.
-    #[error("the join token is of another cluster")]
+    /// The server's CA does not match the hash in the join token.
+    #[error("the join token belongs to another cluster")]
     OtherClusterThanTokens,
 }
 
@@ -57,7 +57,7 @@ impl From<Distrust> for Error {
     }
 }
 
-/// What went wrong in a handshake, for people.
+/// A readable message for a failed handshake.
 #[must_use]
 pub fn explain(error: &std::io::Error) -> String {
     match distrust(error) {
@@ -66,7 +66,7 @@ pub fn explain(error: &std::io::Error) -> String {
     }
 }
 
-/// The distrust that a handshake ended with, if that is why.
+/// The certificate error that caused a handshake to fail, if any.
 #[must_use]
 pub fn distrust(error: &std::io::Error) -> Option<&Distrust> {
     match error.get_ref()?.downcast_ref::<Error>()? {
@@ -75,10 +75,11 @@ pub fn distrust(error: &std::io::Error) -> Option<&Distrust> {
     }
 }
 
-/// Checks that a certificate was given by `ca`, and is valid by one of two clocks; gives the node that it names.
+/// Checks that `ca` issued the certificate and that it is valid at one of the two times. Returns the node that it
+/// names.
 ///
-/// One that is not valid yet is taken, too: the CA gave it by a clock that was wrong for a moment, and waiting for its
-/// time protects nobody.
+/// A certificate that is not valid yet is accepted. The CA issued it by a wrong clock, and rejecting it would add no
+/// security.
 fn named(
     certificate: &CertificateDer<'_>,
     others: &[CertificateDer<'_>],
@@ -123,12 +124,12 @@ fn schemes() -> Vec<SignatureScheme> {
     provider().signature_verification_algorithms.supported_schemes()
 }
 
-/// Lets only the node in that is meant.
+/// Accepts only the certificate of the expected node.
 #[derive(Debug)]
 pub(super) struct MemberVerifier {
     keyring: Keyring,
     meant: PeerName,
-    /// Whether it may have ended.
+    /// Whether an expired certificate is accepted.
     at_any_time: bool,
 }
 
@@ -137,13 +138,13 @@ impl MemberVerifier {
         Self { keyring, meant, at_any_time: false }
     }
 
-    /// One that takes a certificate that has ended.
+    /// A verifier that also accepts expired certificates.
     pub(super) fn at_any_time(keyring: Keyring, meant: PeerName) -> Self {
         Self { at_any_time: true, ..Self::new(keyring, meant) }
     }
 }
 
-/// Lets members in, and those without a certificate, who may ask to join and no more.
+/// Accepts members, and clients without a certificate, which may only ask to join.
 #[derive(Debug)]
 pub(super) struct CallerVerifier {
     keyring: Keyring,
@@ -155,7 +156,7 @@ impl CallerVerifier {
     }
 }
 
-/// Checks a cluster's CA by the hash in a join token, before anything is said.
+/// Verifies the server's CA against the hash in a join token, before any request is sent.
 pub struct JoinVerifier {
     ca_hash: [u8; CA_HASH_BYTES],
     found: Mutex<Option<(PeerName, CertificateDer<'static>)>>,
@@ -168,22 +169,22 @@ impl fmt::Debug for JoinVerifier {
 }
 
 impl JoinVerifier {
-    /// For a token.
+    /// A verifier for the CA hash from a join token.
     #[must_use]
     pub fn new(ca_hash: [u8; CA_HASH_BYTES]) -> Arc<Self> {
         Arc::new(Self { ca_hash, found: Mutex::default() })
     }
 
-    /// How TLS is spoken with the member that is asked.
+    /// The TLS configuration for connecting to a member in order to join.
     #[must_use]
     pub fn client_config(self: &Arc<Self>) -> Arc<ClientConfig> {
         settled(calling(self.clone()).with_no_client_auth())
     }
 
-    /// Who was found, and its CA; after the handshake.
+    /// The verified server's name and CA certificate, available after the handshake.
     #[must_use]
     pub fn found(&self) -> Option<(PeerName, CertificateDer<'static>)> {
-        self.found.lock().expect("nothing panics while it holds it").clone()
+        self.found.lock().expect("the lock is not poisoned").clone()
     }
 }
 
@@ -223,7 +224,7 @@ impl ServerCertVerifier for MemberVerifier {
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let own = self.keyring.credentials().ok_or(Distrust::OtherCa)?;
-        // In 1970 no certificate had ended.
+        // No certificate had expired in 1970.
         let beginning = [UnixTime::since_unix_epoch(Duration::ZERO); 2];
         let times = if self.at_any_time { beginning } else { self.keyring.time().times() };
         let found = named(certificate, others, own.ca(), times, KeyUsage::server_auth())?;
@@ -248,7 +249,7 @@ impl ServerCertVerifier for JoinVerifier {
         let is_meant = |ca: &&CertificateDer<'_>| spki_hash(ca).is_ok_and(|hash| hash.starts_with(&self.ca_hash));
         let ca = others.iter().find(is_meant).ok_or(Distrust::OtherClusterThanTokens)?;
         let name = named(certificate, others, ca, [now; 2], KeyUsage::server_auth())?;
-        *self.found.lock().expect("nothing panics while it holds it") = Some((name, ca.clone().into_owned()));
+        *self.found.lock().expect("the lock is not poisoned") = Some((name, ca.clone().into_owned()));
         Ok(ServerCertVerified::assertion())
     }
 
@@ -281,3 +282,5 @@ impl ClientCertVerifier for CallerVerifier {
 
     signatures!();
 }
+
+//~ Distrust>VerifyError distrust>verify_error meant>expected is_meant>is_pinned Time>Expired Unfit>Invalid unfit>convert OtherCa>WrongCa OtherNode>WrongNode OtherClusterThanTokens>TokenCaMismatch named>verify_node_certificate others>intermediates old_signature>tls12_signature signature>tls13_signature at_any_time>ignoring_expiry

@@ -1,4 +1,4 @@
-//! The file, a piece at a time.
+//! Produces a backup file in chunks.
 
 use std::io;
 
@@ -9,29 +9,30 @@ use sha2::{Digest, Sha256};
 
 use super::records::{self, ReadFailure};
 
-/// A piece, as large as etcd's.
+/// The same chunk size as etcd's.
 const PIECE_BYTES: usize = 32 << 10;
 
-/// How far the log was applied.
+/// The position in the Raft log up to which a backup's state was applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
-    /// The last entry.
+    /// The index of the last applied entry.
     pub index: LogIndex,
-    /// Its term.
+    /// The term of that entry.
     pub term: u64,
 }
 
-/// A piece of the file.
+/// A chunk of a backup file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// Its bytes.
+    /// The chunk's content.
     pub data: Bytes,
-    /// How many of the database follow. The checksum, the last piece, does not count, as in etcd.
+    /// The database bytes that follow this chunk. As in etcd, the final checksum chunk is not counted.
     pub remaining_bytes: u64,
 }
 
-/// The pieces of a file: made when they are asked for, so that one of any size takes little memory besides the values, which
-/// are the store's own. If file content cannot be read, the last item is that error.
+/// An iterator over the chunks of a backup file. Chunks are built on demand and values are shared with the store, so a
+/// backup of any size needs little memory.
+/// If file content cannot be read, the last item is that error.
 pub struct Backup {
     pages: Writer,
     rest: BytesMut,
@@ -42,7 +43,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// The file of a state. Takes a moment for each version of each key; values are looked at later.
+    /// Prepares a backup of `machine`. The time taken grows with the number of key versions; values are read later.
     #[must_use]
     pub fn new(machine: &Machine, position: Position) -> Self {
         let failure = ReadFailure::default();
@@ -50,7 +51,7 @@ impl Backup {
         Self { remaining_bytes: pages.bytes(), pages, rest: BytesMut::new(), digest: Some(Sha256::new()), failure }
     }
 
-    /// The bytes that are to come, but for the checksum.
+    /// The number of bytes still to come, excluding the checksum.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.remaining_bytes
@@ -89,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// Content outside memory; unreadable if it begins with a zero.
+    /// Content stored outside memory. Reading fails if it begins with a zero.
     #[derive(Debug, Default)]
     struct Outside(Bytes);
 
@@ -131,3 +132,5 @@ mod tests {
         assert!(last.unwrap_err().to_string().contains("bad sector"));
     }
 }
+
+//~ PIECE_BYTES>CHUNK_BYTES Piece>BackupChunk piece>chunk Outside>ExternalContent

@@ -1,4 +1,4 @@
-//! Recognizes a backup by its first bytes, so that another file is refused before it is read.
+//! Recognizes a backup by its first bytes, so that any other file is rejected before it is read in full.
 
 use autoradio_bolt::{Damage, Reader};
 

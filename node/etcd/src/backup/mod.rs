@@ -1,6 +1,7 @@
-//! The whole state as a file, for `etcdctl snapshot save`, `radioctl backup` and every night: an etcd snapshot, which etcd's
-//! own tools take, too. That is a bbolt database with etcd's buckets, and the SHA-256 of it. What only we have is in a
-//! bucket of its own, so that nothing is lost on the way back.
+//! Backups of the whole state, for `etcdctl snapshot save`, `radioctl backup` and the nightly backup.
+//!
+//! A backup is an etcd snapshot, which etcd's own tools accept: a bbolt database with etcd's buckets, followed by its
+//! SHA-256. State that etcd lacks goes into an extra bucket, so a restore loses nothing.
 
 mod file;
 mod first_format;
@@ -16,9 +17,9 @@ pub use nightly::{FOLDER, keep_nightly};
 pub use read::{FileError, read};
 pub use stream::stream;
 
-/// Our own bucket, and its only key.
+/// The bucket for state that etcd lacks. Its only key is `OWN_KEY`.
 const OWN_BUCKET: &str = "autoradio";
 const OWN_KEY: &str = "state";
 
-/// The SHA-256 at the end.
+/// Length of the SHA-256 at the end of the file.
 const DIGEST_BYTES: usize = 32;

@@ -1,5 +1,4 @@
-//! A snapshot of every night, kept by each node for itself: what an administrator who never thought of backups can go back
-//! to.
+//! Each node writes a local snapshot every night, so that an administrator who never set up backups still has one.
 
 use std::{
     io::{self, Write},
@@ -20,24 +19,24 @@ use crate::context::Context;
 /// The folder within the data folder.
 pub const FOLDER: &str = "backups";
 
-/// How often it is looked whether one is due: missing it by so much does no harm.
+/// How often the task checks whether a snapshot is due. Being this late is harmless.
 const LOOK_EVERY: Duration = Duration::from_secs(600);
 
-/// The first look: when a node that has just started has caught up.
+/// Delay before the first check, so that a node that has just started can catch up.
 const FIRST_LOOK: Duration = Duration::from_secs(20);
 
-/// The hour, in UTC, from which on the day's is due: the small hours in most of Europe.
+/// The UTC hour from which a day's snapshot is due. It is night in most of Europe.
 const HOUR: i8 = 2;
 
-/// Bytes that are made durable at a time: the log's own writes wait for what is on its way to the same disk.
+/// The file is synced in steps of this size, because Raft log writes wait for other unsynced data on the same disk.
 const SYNCED_BYTES: usize = 4 << 20;
 
-/// What a file is named while it is written.
+/// The name prefix of a file while it is being written.
 const UNFINISHED: &str = ".unfinished-";
 const PREFIX: &str = "autoradio-";
 const SUFFIX: &str = ".snapshot";
 
-/// Keeps `config.nightly_snapshots` files, a night each, until the node stops.
+/// Writes a snapshot every night and keeps the last `config.nightly_snapshots`, until the node stops.
 pub fn keep_nightly(context: Context) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let keep = usize::try_from(context.config.nightly_snapshots).unwrap_or(usize::MAX);
@@ -53,15 +52,15 @@ pub fn keep_nightly(context: Context) -> BoxFuture<'static, ()> {
             let (raft, dir) = (context.raft.clone(), context.config.data_dir.join(FOLDER));
             match tokio::task::spawn_blocking(move || look(&raft, &dir, keep)).await {
                 Ok(Ok(None)) => {}
-                Ok(Ok(Some(bytes))) => tracing::info!(bytes, "the night's snapshot is written"),
-                Ok(Err(error)) => tracing::warn!(%error, "the night's snapshot could not be written; trying again"),
-                Err(error) => tracing::error!(%error, "writing the night's snapshot broke off"),
+                Ok(Ok(Some(bytes))) => tracing::info!(bytes, "wrote the nightly snapshot"),
+                Ok(Err(error)) => tracing::warn!(%error, "cannot write the nightly snapshot; retrying"),
+                Err(error) => tracing::error!(%error, "the nightly snapshot task failed"),
             }
         }
     })
 }
 
-/// Writes the night's, if it is due; its bytes.
+/// Writes the snapshot if it is due, and returns its size in bytes.
 fn look(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>> {
     let now = TimeZone::UTC.to_datetime(Timestamp::now());
     let names = names(dir, now)?;
@@ -72,14 +71,14 @@ fn look(raft: &RaftHandle, dir: &Path, keep: usize) -> io::Result<Option<usize>>
     let position = Position { index: status.applied_index, term: status.applied_term };
     let backup = Backup::new(&raft.read(Machine::clone), position);
     let space = raft.space();
-    // As much as has to be there again after changes were refused for want of room.
+    // Reserve as much space as the store needs to resume writes after the disk was full.
     let free = space.available_bytes.saturating_sub(space.needed_bytes.saturating_add(space.needed_bytes / 4));
     make_room(dir, &names, backup.bytes(), free)?;
     write(dir, now, backup.map(|piece| Ok(piece?.data)), keep).map(Some)
 }
 
-/// Removes the oldest files where there is no room for one more beside what changes need: backups must not be what stops them.
-/// The newest stays.
+/// Deletes the oldest snapshots until one of `bytes` fits into `free`, so that backups never block writes to the store.
+/// The newest snapshot is never deleted.
 fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Result<()> {
     let mut in_the_way = Vec::new();
     for old in &names[..names.len().saturating_sub(1)] {
@@ -91,7 +90,7 @@ fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Res
         in_the_way.push(path);
     }
     if free < bytes {
-        let reason = format!("it takes {} MiB, and {} are free that changes do not need", bytes >> 20, free >> 20);
+        let reason = format!("the snapshot needs {} MiB, but only {} MiB are free beyond the store's reserve", bytes >> 20, free >> 20);
         return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
     }
     in_the_way.into_iter().try_for_each(std::fs::remove_file)
@@ -101,8 +100,8 @@ fn name(now: DateTime) -> String {
     format!("{PREFIX}{}{SUFFIX}", now.strftime("%Y%m%d-%H%M%SZ"))
 }
 
-/// The files that are kept, oldest first: their names sort by time. One that is later than now is from a time when the
-/// clock was wrong, and nobody knows which: it counts as older than all others, so that it goes when there are enough.
+/// The names of the existing snapshots, oldest first. A name in the future was written by a wrong clock, so its age is
+/// unknown. It sorts as the oldest and is deleted first.
 fn names(dir: &Path, now: DateTime) -> io::Result<Vec<String>> {
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -118,27 +117,27 @@ fn names(dir: &Path, now: DateTime) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Whether none was written since the last time that it was [`HOUR`].
+/// Whether no snapshot has been written since the most recent [`HOUR`].
 fn is_due(names: &[String], now: DateTime) -> bool {
     let today = now.date().at(HOUR, 0, 0, 0);
-    // The first of all days has no yesterday.
+    // Only the minimum date has no previous day.
     let before = now.date().yesterday().map_or(today, |day| day.at(HOUR, 0, 0, 0));
     let since = if now >= today { today } else { before };
-    // What is later than now says nothing of this night.
+    // A snapshot dated in the future does not count for tonight.
     names.last().is_none_or(|newest| *newest < name(since) || *newest > name(now))
 }
 
-/// Writes the file, whole or not at all, readable by nobody else, and removes what is too old; its bytes.
+/// Atomically writes a private snapshot file, then deletes all but the newest `keep`. Returns the size in bytes.
 fn write(dir: &Path, now: DateTime, pieces: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
     std::fs::create_dir_all(dir)?;
-    // What a power failure left of another: nobody else writes here.
+    // Remove partial files left by a power failure. No other process writes to this folder.
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         if entry.file_name().to_string_lossy().starts_with(UNFINISHED) {
             std::fs::remove_file(entry.path())?;
         }
     }
-    // Such files have the mode 0600 from the beginning.
+    // Temporary files are created with mode 0600.
     let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(dir)?;
     let (mut bytes, mut synced) = (0, 0);
     for piece in pieces {
@@ -203,7 +202,7 @@ mod tests {
         assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 4, "nothing is left behind");
     }
 
-    /// One that was broken off by a power failure stayed for good, as large as the store.
+    /// A partial file from a power failure can be as large as the store, and must not stay for ever.
     #[test]
     fn what_was_not_finished_goes_with_the_next() {
         let dir = tempfile::tempdir().unwrap();
@@ -212,7 +211,7 @@ mod tests {
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
-    /// The night's file took the room that changes need, on all nodes at the same hour.
+    /// Otherwise the snapshot could fill the disk and block writes, on all nodes at the same hour.
     #[test]
     fn old_ones_make_room_and_none_is_written_into_that_of_changes() {
         let dir = tempfile::tempdir().unwrap();
@@ -221,13 +220,13 @@ mod tests {
         let left = || names.iter().filter(|name| dir.path().join(name).exists()).count();
         assert!(make_room(dir.path(), &names, 100, 100).is_ok() && left() == 4, "there is room");
         let refused = make_room(dir.path(), &names, 10 << 20, 3 << 20).unwrap_err().to_string();
-        assert!(refused.contains("takes 10 MiB, and 3 are free") && left() == 4, "{refused}");
-        assert!(make_room(dir.path(), &names, 250, 100).is_ok() && left() == 2, "the oldest went");
+        assert!(refused.contains("needs 10 MiB, but only 3 MiB are free") && left() == 4, "{refused}");
+        assert!(make_room(dir.path(), &names, 250, 100).is_ok() && left() == 2, "the oldest are deleted");
         assert!(make_room(dir.path(), &names[2..], 250, 100).is_err() && left() == 2, "the newest stays");
         assert!(make_room(dir.path(), &[], 250, 300).is_ok());
     }
 
-    /// A clock that was wrong for a moment left a file of 2099, after which there was no backup any more.
+    /// A file dated 2099 by a briefly wrong clock must not stop later backups.
     #[test]
     fn a_file_of_the_future_stops_no_night_and_goes_when_there_are_enough() {
         let dir = tempfile::tempdir().unwrap();
@@ -240,11 +239,13 @@ mod tests {
             let kept = names(dir.path(), now).unwrap();
             assert_eq!(kept.iter().any(|name| name.contains("2099")), night < 3, "{kept:?}");
             assert_eq!(kept.len(), 3.min(night + 1));
-            assert_eq!(kept.last(), Some(&name(now)), "what was just written is never what goes");
+            assert_eq!(kept.last(), Some(&name(now)), "the new snapshot is never deleted");
         }
-        // With one kept, it would have gone at once, and been written again every ten minutes.
+        // With `keep` = 1, deleting the new snapshot would make it due again every ten minutes.
         let now = at("2026-11-06T02:10:00");
         write(dir.path(), now, state(), 1).unwrap();
         assert_eq!(names(dir.path(), now).unwrap(), [name(now)]);
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL FIRST_LOOK>FIRST_POLL_DELAY keep_nightly>run_nightly_backups look>write_if_due in_the_way>to_delete piece>chunk pieces>chunks one_is_due_each_night_however_long_the_node_was_off>snapshot_is_due_once_a_night what_was_not_finished_goes_with_the_next>partial_file_is_removed_by_the_next_backup old_ones_make_room_and_none_is_written_into_that_of_changes>old_snapshots_make_room_and_the_reserve_stays_free a_file_of_the_future_stops_no_night_and_goes_when_there_are_enough>future_dated_file_blocks_nothing_and_is_deleted_first

@@ -1,4 +1,4 @@
-//! The state in a file: one of ours, or a snapshot of a real etcd.
+//! Reads the state from an autoradio backup or from a snapshot of a real etcd.
 
 use std::collections::BTreeMap;
 
@@ -18,35 +18,35 @@ use super::{
 /// A file that cannot be read as a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// Something else.
-    #[error("this is no snapshot; take one that radioctl backup or etcdctl snapshot save made")]
+    /// The file is not a snapshot.
+    #[error("this is not a snapshot; use a file made by radioctl backup or etcdctl snapshot save")]
     Foreign,
-    /// etcd's own file, which may have been written to while it was copied.
+    /// The file is a raw copy of etcd's database, which may have changed while it was copied.
     #[error(
-        "this is a copy of etcd's database, which nothing tells to be whole; take a snapshot: etcdctl snapshot save FILE"
+        "this is a copy of etcd's database, which has no checksum to prove it complete; take a snapshot: etcdctl snapshot save FILE"
     )]
     Copy,
-    /// Its end is missing.
-    #[error("the snapshot is cut off: it has {found} bytes, and should have {wanted}; take another copy")]
+    /// The file is truncated.
+    #[error("the snapshot is cut off: it has {found} bytes, and should have {wanted}; use another copy")]
     CutOff {
-        /// What is there.
+        /// The actual size in bytes.
         found: u64,
-        /// What should be.
+        /// The expected size in bytes.
         wanted: u64,
     },
-    /// Its SHA-256 is wrong.
-    #[error("the snapshot is damaged: its SHA-256 is wrong; take another copy")]
+    /// The checksum does not match.
+    #[error("the snapshot is damaged: its SHA-256 is wrong; use another copy")]
     Digest,
-    /// Its pages.
-    #[error("the snapshot is damaged, and was when it was made: {0}")]
+    /// A database page is corrupt.
+    #[error("the snapshot was already damaged when it was created: {0}")]
     Database(Damage),
-    /// A record.
-    #[error("the snapshot holds a record that is none of etcd's, in its bucket {bucket}")]
+    /// A record cannot be decoded.
+    #[error("the snapshot contains an invalid record in the bucket {bucket}")]
     Record {
-        /// Where.
+        /// The bucket that contains the record.
         bucket: &'static str,
     },
-    /// Our part of it.
+    /// The autoradio-specific state cannot be decoded.
     #[error("the snapshot cannot be read: {0}")]
     State(#[from] SnapshotError),
 }
@@ -61,7 +61,7 @@ impl From<Damage> for FileError {
     }
 }
 
-/// The state in a file.
+/// Verifies a backup file and returns the state in it.
 ///
 /// # Errors
 /// [`FileError`]: what is wrong with the file.
@@ -80,7 +80,7 @@ pub fn read(file: &[u8]) -> Result<Machine, FileError> {
         return Err(FileError::Digest);
     }
     let records = all(&reader, "key", record)?;
-    // Where an etcd was restored from one of our files and has written since, our part is from before.
+    // If an etcd was restored from an autoradio backup and has written since, the autoradio bucket is stale.
     if reader.transaction() == Writer::TRANSACTION {
         let own = all(&reader, OWN_BUCKET, |key, value| (key == OWN_KEY.as_bytes()).then(|| value.to_vec()))?;
         if let Some(rest) = own.first() {
@@ -90,7 +90,7 @@ pub fn read(file: &[u8]) -> Result<Machine, FileError> {
     foreign(&reader, records)
 }
 
-/// All records of a bucket; none where there is no such bucket.
+/// Decodes all records of a bucket. A missing bucket counts as empty.
 fn all<T>(
     reader: &Reader<'_>,
     bucket: &'static str,
@@ -104,7 +104,7 @@ fn all<T>(
     found.pairs().map(one).collect()
 }
 
-/// A revision's number and a place in it.
+/// Decodes etcd's revision key into the main revision and the sub-revision.
 fn revision(bytes: &[u8]) -> Option<(i64, u32)> {
     let (main, rest) = bytes.split_first_chunk()?;
     let (separator, sub) = rest.split_first()?;
@@ -128,7 +128,7 @@ fn foreign(reader: &Reader<'_>, records: Vec<Record>) -> Result<Machine, FileErr
     let pair = |key: &[u8], value: &[u8]| Some((key.to_vec(), value.to_vec()));
     let meta: BTreeMap<_, _> = all(reader, "meta", pair)?.into_iter().collect();
     let auth: BTreeMap<_, _> = all(reader, "auth", pair)?.into_iter().collect();
-    // One that had begun is what everybody was told.
+    // A scheduled compaction counts even if unfinished, because clients have already seen it.
     let compacted = ["scheduledCompactRev", "finishedCompactRev"]
         .into_iter()
         .filter_map(|name| Some(revision(meta.get(name.as_bytes())?)?.0))
@@ -169,3 +169,5 @@ fn role(name: &[u8], value: &[u8]) -> Option<(String, Vec<Permission>)> {
 
 #[cfg(test)]
 mod tests;
+
+//~ Foreign#1>NotASnapshot Copy>RawDatabase CutOff>Truncated foreign>read_etcd_buckets all>read_bucket place>revision_key

@@ -1,4 +1,4 @@
-//! The state as etcd keeps it: its buckets and records (etcd's `server/storage/schema` and `mvcc`).
+//! Converts the state into etcd's buckets and records, following etcd's `server/storage/schema` and `mvcc`.
 
 use std::sync::{Arc, OnceLock};
 
@@ -24,24 +24,25 @@ type Pair = (Vec<u8>, Vec<u8>);
 pub(super) struct Lease {
     #[prost(int64, tag = "1")]
     pub(super) id: i64,
-    /// Granted, in seconds.
+    /// The granted TTL in seconds.
     #[prost(int64, tag = "2")]
     pub(super) ttl_s: i64,
 }
 
-/// What stands between the two numbers of a revision, and behind those of what was deleted.
+/// Separates the main revision from the sub-revision in a revision key.
 pub(super) const SEPARATOR: u8 = b'_';
+/// Appended to the revision key of a deletion.
 pub(super) const TOMBSTONE: u8 = b't';
 
-/// A revision as etcd writes it: its number, and the place of a change in it.
+/// Encodes etcd's revision key. `sub` is the change's position within the revision.
 pub(super) fn revision(main: i64, sub: u32) -> Vec<u8> {
     [&main.to_be_bytes()[..], &[SEPARATOR], &u64::from(sub).to_be_bytes()].concat()
 }
 
-/// Why a value could not be read while its page was made. That page is wrong, and must not be used.
+/// The error from reading a value while a page was built. Once it is set, that page is invalid and must not be used.
 pub(super) type ReadFailure = Arc<OnceLock<String>>;
 
-/// Versions of keys, by revision. Each value is read when its page is made, because file content is on disk.
+/// All key versions, ordered by revision. A value is read only when its page is built, because file content is on disk.
 struct Keys {
     versions: Vec<(Vec<u8>, mvccpb::KeyValue, Value)>,
     failure: ReadFailure,
@@ -69,7 +70,7 @@ impl Sorted for Keys {
 
     fn lengths(&self, index: usize) -> (usize, usize) {
         let (place, kv, value) = &self.versions[index];
-        // A tag of one byte, the length and the bytes; protobuf leaves an empty field out.
+        // The value field is a one-byte tag, the length and the bytes. Protobuf omits it if empty.
         let field = if value.is_empty() { 0 } else { 1 + prost::length_delimiter_len(value.len()) + value.len() };
         (place.len(), kv.encoded_len() + field)
     }
@@ -81,7 +82,7 @@ impl Sorted for Keys {
     fn put_value(&self, index: usize, out: &mut Vec<u8>) {
         let (_, kv, value) = &self.versions[index];
         match value.load() {
-            Ok(value) => mvccpb::KeyValue { value, ..kv.clone() }.encode(out).expect("a vector has room for all"),
+            Ok(value) => mvccpb::KeyValue { value, ..kv.clone() }.encode(out).expect("a Vec grows as needed"),
             Err(error) => {
                 self.failure.get_or_init(|| error.to_string());
             }
@@ -89,7 +90,7 @@ impl Sorted for Keys {
     }
 }
 
-/// All buckets that etcd 3.4 to 3.6 has, and our own.
+/// All buckets of etcd 3.4 to 3.6, plus the autoradio bucket.
 pub(super) fn buckets(machine: &Machine, position: Position, failure: ReadFailure) -> Vec<(&'static str, Pairs)> {
     let catalog = machine.catalog();
     let members: Vec<&Member> = catalog.members.values().map(AsRef::as_ref).collect();
@@ -103,7 +104,8 @@ pub(super) fn buckets(machine: &Machine, position: Position, failure: ReadFailur
         small("meta", meta(machine, position, &members)),
         small("lease", machine.leases().iter().map(|lease| lease_pair(lease.id, lease.ttl_s)).collect()),
         small("alarm", machine.alarms().iter().map(alarm_pair).collect()),
-        // The version that members agree on: who is restored finds it out, whichever it is.
+        // This bucket holds the cluster version. It stays empty, because a restored etcd of any version determines that
+        // itself.
         small("cluster", Vec::new()),
         small("members", members.iter().map(|member| member_pair(member)).collect()),
         small("members_removed", machine.removed().map(|id| (format!("{id:x}").into(), b"removed".into())).collect()),
@@ -127,7 +129,7 @@ fn meta(machine: &Machine, position: Position, members: &[&Member]) -> Vec<Pair>
     ];
     let compacted = machine.compacted_revision();
     if compacted > 0 {
-        // Begun and ended.
+        // Mark the compaction as both scheduled and finished.
         pairs.extend(["scheduledCompactRev", "finishedCompactRev"].map(|name| (name.into(), revision(compacted, 0))));
     }
     pairs
@@ -147,7 +149,7 @@ fn alarm_pair(alarm: &Alarm) -> Pair {
 
 fn member_pair(member: &Member) -> Pair {
     let mut value = json!({ "id": member.id, "peerURLs": member.peer_urls });
-    // As etcd: left out where there is nothing to say.
+    // As in etcd, empty and false fields are omitted.
     if member.learner {
         value["isLearner"] = json!(true);
     }
@@ -167,7 +169,7 @@ fn auth(machine: &Machine) -> Vec<Pair> {
     ]
 }
 
-/// The hash is not one that etcd can check: there the user needs a new password.
+/// etcd cannot verify autoradio's password hashes, so a user restored into etcd needs a new password.
 fn user_pair(name: &str, user: &User) -> Pair {
     let value = authpb::User {
         name: Bytes::copy_from_slice(name.as_bytes()),
@@ -191,3 +193,5 @@ fn role_pair(machine: &Machine, name: &str) -> Option<Pair> {
     let value = authpb::Role { name: Bytes::copy_from_slice(name.as_bytes()), key_permission };
     Some((name.into(), value.encode_to_vec()))
 }
+
+//~ place>revision_key

@@ -1,4 +1,4 @@
-//! The file on its way to a client.
+//! Streams a backup to a client.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use tonic::Status;
 use super::{Backup, Piece, Position};
 use crate::context::Context;
 
-/// Pieces that wait for a slow client.
+/// Maximum number of chunks buffered for a slow client.
 const PIECES_QUEUED: usize = 16;
 
-/// How long a client may take over one piece.
+/// How long a client may take to accept one chunk.
 const PIECE_LIMIT: Duration = Duration::from_secs(60);
 
-/// The state of this moment. What is `held` is given back when all was sent, or the client has gone.
+/// Streams a backup of the current state. `permit` is dropped when all chunks are sent or the client disconnects.
 pub async fn stream<T: Send + 'static>(
     context: &Context,
     held: impl Send + 'static,
@@ -41,8 +41,10 @@ pub async fn stream<T: Send + 'static>(
             }
         }
         drop(held);
-        // There may be millions of pairs to let go of.
+        // Dropping the backup may free millions of records, so do it off the runtime.
         let _going = tokio::task::spawn_blocking(move || drop(backup));
     });
     Ok(ReceiverStream::new(receiver))
 }
+
+//~ PIECES_QUEUED>QUEUED_CHUNKS_MAX PIECE_LIMIT>CHUNK_TIMEOUT piece>chunk held>permit to>to_message made>prepared _going>_detached

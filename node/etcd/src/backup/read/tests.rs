@@ -10,7 +10,7 @@ fn file(machine: &Machine) -> Vec<u8> {
     Backup::new(machine, Position { index: 9, term: 2 }).flat_map(|piece| piece.unwrap().data).collect()
 }
 
-/// Some of everything.
+/// A state with members, leases, users, roles, deletions and a compaction.
 fn machine() -> Machine {
     let mut machine = Machine::default();
     let member =
@@ -48,17 +48,17 @@ fn ours_comes_back_whole_in_bounded_pieces_that_count_down() {
     let machine = machine();
     let pieces: Vec<_> = Backup::new(&machine, Position::default()).map(Result::unwrap).collect();
     assert!(pieces.iter().all(|piece| piece.data.len() <= 32 << 10));
-    let [.., last, digest] = &pieces[..] else { panic!("a file has two pieces at least") };
+    let [.., last, digest] = &pieces[..] else { panic!("a file has at least two chunks") };
     assert_eq!((last.remaining_bytes, digest.remaining_bytes, digest.data.len()), (0, 0, DIGEST_BYTES));
     let after_first: usize = pieces[1..pieces.len() - 1].iter().map(|piece| piece.data.len()).sum();
     assert_eq!(pieces[0].remaining_bytes, after_first as u64);
     let file = pieces.into_iter().flat_map(|piece| piece.data).collect::<Vec<_>>();
-    assert_eq!(file.len() % 512, DIGEST_BYTES, "as etcdctl knows one that has its checksum");
+    assert_eq!(file.len() % 512, DIGEST_BYTES, "etcdctl detects the checksum by this remainder");
     assert!(read(&file).unwrap() == machine);
     assert_eq!(read(&self::file(&Machine::default())).unwrap().revision(), 1);
 }
 
-/// Where our part is missing or old, etcd's buckets say the same, as far as they can.
+/// If the autoradio bucket is missing or stale, etcd's buckets still hold all the state that etcd can represent.
 #[test]
 fn etcds_buckets_say_what_etcd_can_know() {
     let machine = machine();
@@ -74,7 +74,7 @@ fn etcds_buckets_say_what_etcd_can_know() {
     assert_eq!(read.hash(0), machine.hash(0));
 }
 
-/// What etcd 3.4.23 saved, after puts, deletes, a compaction up to 4, a lease, and `auth enable`.
+/// A snapshot from etcd 3.4.23, after puts, deletes, a compaction up to revision 4, a lease and `auth enable`.
 const REAL: &[u8] = include_bytes!("etcd-3.4.snapshot");
 
 #[test]
@@ -108,7 +108,7 @@ fn what_is_wrong_is_said() {
     assert!(said(&whole[..whole.len() - 40]).contains("cut off"));
     assert!(said(&whole[..whole.len() - DIGEST_BYTES]).contains("etcdctl snapshot save"), "a copy of a database");
     for bad in [&b""[..], &[0; 9_000], b"autoradio snapshot 1, not an etcd database"] {
-        assert!(said(bad).contains("no snapshot"));
+        assert!(said(bad).contains("not a snapshot"));
     }
     let mut bad = whole;
     bad[20_000] ^= 1;
@@ -117,7 +117,7 @@ fn what_is_wrong_is_said() {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
-    /// Somebody may have made the checksum right.
+    /// A corrupt file may still have a valid checksum.
     #[test]
     fn no_bytes_make_it_panic(changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..30)) {
         let mut small = Machine::default();
@@ -133,3 +133,5 @@ proptest! {
         let _any = read(&file);
     }
 }
+
+//~ pieces>chunks piece>chunk said>error_text REAL>ETCD_SNAPSHOT ours_comes_back_whole_in_bounded_pieces_that_count_down>backup_round_trips_in_bounded_chunks etcds_buckets_say_what_etcd_can_know>etcd_buckets_hold_the_etcd_state a_real_etcds_is_read_with_its_history_leases_and_users>etcd_snapshot_is_read_with_history_leases_and_users what_is_wrong_is_said>errors_name_the_problem
