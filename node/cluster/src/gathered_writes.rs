@@ -253,7 +253,11 @@ mod tests {
             assert_eq!(written, [b"head".as_slice(), &large, b"another", b"tail"].concat());
             assert!(gathered.stream.closed, "shutdown follows the buffered data");
             if most == usize::MAX && vectored {
-                assert_eq!(gathered.stream.writes.len(), 2, "one write for the large frame and its header, one for the rest");
+                assert_eq!(
+                    gathered.stream.writes.len(),
+                    2,
+                    "one write for the large frame and its header, one for the rest"
+                );
             }
         }
     }

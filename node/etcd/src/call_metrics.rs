@@ -1,4 +1,5 @@
-//! Counts gRPC calls by method and code, under the names that Go's servers have: etcd's alerts are made of them.
+//! Counts gRPC calls by method and status code. It uses the metric names of Go's gRPC servers, which etcd's alert rules
+//! query.
 
 use std::{
     collections::HashMap,
@@ -27,7 +28,7 @@ use tonic::{Code, Status};
 
 use super::{encoded, error_texts};
 
-/// gRPC's codes, from 0.
+/// The names of the gRPC status codes, indexed by code.
 const CODES: [&str; 17] = [
     "OK",
     "Canceled",
@@ -50,13 +51,13 @@ const CODES: [&str; 17] = [
 
 type Labels = Vec<(&'static str, String)>;
 
-/// Calls of every method that there is; others are not counted, so that labels are bounded.
+/// Call counters for every known method. Unknown methods are not counted, which keeps the label set bounded.
 #[derive(Debug, Default)]
 pub struct Calls {
     methods: HashMap<String, Arc<Counts>>,
 }
 
-/// Calls of a method.
+/// The counters of one method.
 #[derive(Debug)]
 struct Counts {
     labels: Labels,
@@ -65,10 +66,10 @@ struct Counts {
 }
 
 impl Calls {
-    /// None yet, of the methods that clients see.
+    /// Creates zeroed counters for all methods that clients can call.
     #[must_use]
     pub fn new() -> Self {
-        let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the build made the descriptors");
+        let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the built-in descriptors are valid");
         let methods = pool.services().flat_map(|service| service.methods().collect::<Vec<_>>());
         let counted = methods.map(|method| {
             let service = method.parent_service().full_name().to_owned();
@@ -77,7 +78,7 @@ impl Calls {
         Self { methods: counted.collect() }
     }
 
-    /// Adds what was counted to a registry. Methods that were never called are left out.
+    /// Adds the counts to a registry. Methods that were never called are omitted.
     pub fn register(&self, registry: &mut Registry) {
         let (started, handled) = (Family::<Labels, Counter>::default(), Family::<Labels, Counter>::default());
         for counts in self.methods.values().filter(|counts| counts.started.load(Relaxed) > 0) {
@@ -90,8 +91,8 @@ impl Calls {
                 }
             }
         }
-        registry.register("grpc_server_started", "Calls that began, by method", started);
-        registry.register("grpc_server_handled", "Calls that ended, by method and code", handled);
+        registry.register("grpc_server_started", "gRPC calls started, by method", started);
+        registry.register("grpc_server_handled", "gRPC calls completed, by method and status code", handled);
     }
 }
 
@@ -116,7 +117,7 @@ impl Counts {
     }
 }
 
-/// Counts a call, and says its refusal in etcd's words.
+/// Middleware that counts a gRPC call and rewrites tonic's errors into etcd's wording.
 pub async fn count(State(calls): State<Arc<Calls>>, request: Request, next: Next) -> Response {
     let Some(counts) = calls.methods.get(request.uri().path()).cloned() else {
         return finished(next.run(request).await);
@@ -133,7 +134,7 @@ pub async fn count(State(calls): State<Arc<Calls>>, request: Request, next: Next
     }
 }
 
-/// The code alone: a whole [`Status`] copies all headers.
+/// Reads only the status code, because parsing a whole [`Status`] copies all headers.
 fn code_in(headers: &HeaderMap) -> Option<Code> {
     headers.get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes()))
 }
@@ -142,7 +143,7 @@ fn finished(answer: Response) -> Response {
     encoded::in_place(error_texts::translate(answer))
 }
 
-/// A call that has not ended yet. Dropped before its end, it was cancelled.
+/// Counts a call as completed when dropped. A call that has no status code by then counts as cancelled.
 struct Ending {
     counts: Arc<Counts>,
     code: Option<Code>,
@@ -160,7 +161,7 @@ impl Drop for Ending {
     }
 }
 
-/// An answer's body, whose trailers say how the call ended.
+/// A response body that reads the call's status code from its trailers.
 struct Counted {
     body: Body,
     ending: Ending,
@@ -220,6 +221,8 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line} is missing in\n{text}");
         }
-        assert!(!text.contains("LeaseGrant"), "it was never called");
+        assert!(!text.contains("LeaseGrant"), "methods that were never called are omitted");
     }
 }
+
+//~ Calls>CallMetrics Ending>CallGuard ending>guard Counted>CountingBody answer>response finished>finish_response with>finish shown>rendered calls_are_told_by_method_and_code>calls_are_counted_by_method_and_code

@@ -1,5 +1,5 @@
-//! The Cluster service. It changes the member list; the reconciler on the leader brings the consensus in line with it, so
-//! that a member that has not started never costs the quorum.
+//! etcd's Cluster service. It changes only the member list. The leader's reconciler then updates the Raft membership,
+//! so a member that has not started never counts towards the quorum.
 
 use autoradio_cluster::caller::Asker;
 use autoradio_machine::{Access, Command, Member, MemberAdd, MemberUpdate, NodeId, Response as Answer};
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// A learner is in sync when it has this share of the leader's log (etcd's `readyPercent`), in percent.
+/// A learner is in sync once it has applied this percentage of the leader's log (etcd's `readyPercent`).
 const READY_PERCENT: u64 = 90;
 
 pub(super) struct ClusterService {
@@ -39,18 +39,18 @@ impl ClusterService {
         checked.await.map_err(|refusal| from_refusal(&refusal))
     }
 
-    /// As etcd's: without a revision.
+    /// As in etcd, this service's headers carry no revision.
     fn header(&self) -> Option<ResponseHeader> {
         Some(header(&self.context.raft, 0))
     }
 
-    /// All members by id, as they are here: whoever proposed has applied it.
+    /// The local member list, ordered by id. It includes any change that this node has just proposed.
     fn members(&self) -> Vec<pb::Member> {
         let catalog = self.context.raft.read(autoradio_machine::Machine::catalog);
         catalog.members.values().map(|member| responses::member(member)).collect()
     }
 
-    /// Whether a learner has most of what there is, as it said of itself last.
+    /// Whether a learner has nearly caught up, according to its last load report.
     fn in_sync(&self, id: NodeId) -> bool {
         let (view, status) = (self.context.view.now(), self.context.raft.status());
         let applied = view.loads.get(&id).map_or(0, |heard| heard.load.applied_index);
@@ -75,12 +75,12 @@ impl Cluster for ClusterService {
     ) -> Result<Response<MemberRemoveResponse>, Status> {
         let asker = Asker::of(&request);
         let id = request.into_inner().id;
-        // Before anything is told of the cluster.
+        // Check permission first, so that the errors below reveal nothing about the cluster.
         self.permit(&asker, Access::Root).await?;
-        // As etcd's strict reconfiguration check: who lives is not taken from those who could not do without it.
+        // Like etcd's strict reconfiguration check, refuse to remove a live member that the quorum depends on.
         match membership::check_removal(&self.context.view.with_current_voters(&self.context.raft), id) {
             Err(refused @ UnsafeRemoval::Quorum { .. }) => {
-                tracing::warn!(%refused, "a member is not removed");
+                tracing::warn!(%refused, "refused to remove a member");
                 return Err(EtcdError::UnhealthyCluster.into());
             }
             Err(UnsafeRemoval::Only { .. }) | Ok(()) => {}
@@ -122,7 +122,7 @@ impl Cluster for ClusterService {
         self.permit(&asker, Access::Root).await?;
         let catalog = self.context.raft.catalog();
         let member = catalog.members.get(&id).ok_or(EtcdError::MemberNotFound)?;
-        // In etcd's order: how far it is, is asked of a voter, too.
+        // Check in etcd's order: a member that has not started is "not ready", even if it is a voter.
         if !member.started() {
             return Err(EtcdError::LearnerNotReady.into());
         }
@@ -137,3 +137,5 @@ impl Cluster for ClusterService {
         Ok(Response::new(MemberPromoteResponse { header: self.header(), members: self.members() }))
     }
 }
+
+//~ asker>requester heard>report

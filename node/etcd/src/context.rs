@@ -1,4 +1,4 @@
-//! What the services share.
+//! The configuration and state shared by the etcd services.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -9,33 +9,33 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::WatchHub;
 
-/// What the services were told.
+/// The node options that the etcd services use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The node's name.
     pub name: String,
-    /// The node's folder, in which each night's snapshots have one.
+    /// The node's data folder. Nightly snapshots go into a subfolder.
     pub data_dir: PathBuf,
     /// etcd's `--quota-backend-bytes`; `u64::MAX` for none.
     pub quota_bytes: u64,
-    /// How many snapshots of former nights are kept; 0 for none.
+    /// How many nightly snapshots to keep. 0 disables them.
     pub nightly_snapshots: u32,
 }
 
-/// What the services share. Cheap to clone.
+/// The state shared by the etcd services. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {
-    /// What they were told.
+    /// The node's options.
     pub config: Arc<Config>,
-    /// The replicated state, and the way to change it.
+    /// Reads and changes the replicated state.
     pub raft: RaftHandle,
     /// The cluster as this node sees it now.
     pub view: ViewHandle,
-    /// Where watches hear of changes.
+    /// Delivers applied events to watches.
     pub watch_hub: Arc<WatchHub>,
-    /// Since when the node runs.
+    /// The node's start time and readiness.
     pub life: Life,
-    /// Leaders that this node saw, one after the other.
+    /// The number of leader changes that this node has seen.
     pub leaders_seen_total: Counter,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,

@@ -1,4 +1,4 @@
-//! etcd's requests as the machine's.
+//! Converts etcd requests into state machine requests.
 
 use autoradio_machine::{
     Compare, CompareResult, CompareTarget, DeleteRequest, Op, PutRequest, RangeRequest, SortOrder, SortTarget,
@@ -10,7 +10,7 @@ use autoradio_proto::etcd::etcdserverpb::{
 
 use super::{error::EtcdError, limits::TXN_DEPTH_MAX};
 
-/// A range. Real etcd crashes on targets it does not know; they are refused here.
+/// Rejects unknown sort targets, on which a real etcd crashes.
 pub(super) fn range(request: pb::RangeRequest) -> Result<RangeRequest, EtcdError> {
     use range_request::{SortOrder as Order, SortTarget as Target};
     let sort_order = match Order::try_from(request.sort_order) {
@@ -43,7 +43,6 @@ pub(super) fn range(request: pb::RangeRequest) -> Result<RangeRequest, EtcdError
     })
 }
 
-/// A put.
 pub(super) fn put(request: pb::PutRequest) -> PutRequest {
     PutRequest {
         key: request.key,
@@ -55,12 +54,10 @@ pub(super) fn put(request: pb::PutRequest) -> PutRequest {
     }
 }
 
-/// A delete.
 pub(super) fn delete(request: pb::DeleteRangeRequest) -> DeleteRequest {
     DeleteRequest { key: request.key, range_end: request.range_end, prev_kv: request.prev_kv }
 }
 
-/// A transaction.
 pub(super) fn txn(request: pb::TxnRequest) -> Result<TxnRequest, EtcdError> {
     txn_within(request, TXN_DEPTH_MAX)
 }
@@ -81,7 +78,7 @@ fn one_op(op: pb::RequestOp, depth: usize) -> Result<Op, EtcdError> {
         Some(Request::RequestPut(request)) => Op::Put(put(request)),
         Some(Request::RequestDeleteRange(request)) => Op::Delete(delete(request)),
         Some(Request::RequestTxn(request)) => Op::Txn(txn_within(request, depth)?),
-        // etcd's `checkRequestOp`: nothing asked for is a key not given.
+        // As in etcd's `checkRequestOp`, an empty operation is reported as a missing key.
         None => return Err(EtcdError::EmptyKey),
     })
 }
@@ -95,7 +92,7 @@ fn comparison(request: pb::Compare) -> Result<Compare, EtcdError> {
         Ok(Res::NotEqual) => CompareResult::NotEqual,
         Err(_) => return Err(EtcdError::UnknownOption),
     };
-    // As in etcd, the target says what is compared, and a union that does not go with it counts as zero.
+    // As in etcd, `target` selects the compared field, and a union of another type counts as zero.
     let union = request.target_union;
     let number = |wanted: Target| match (wanted, &union) {
         (Target::Version, Some(TargetUnion::Version(n)))
@@ -118,7 +115,7 @@ fn comparison(request: pb::Compare) -> Result<Compare, EtcdError> {
     Ok(Compare { key: request.key, range_end: request.range_end, result, target })
 }
 
-/// Whether a transaction cannot write, whichever way it goes, and whether it may read what this node has as it is.
+/// `Some` if neither branch of the transaction can write. The value says whether all its reads are serializable.
 pub(super) fn reads_only(request: &pb::TxnRequest) -> Option<Serializable> {
     let mut serializable = true;
     for op in request.success.iter().chain(&request.failure) {
@@ -131,6 +128,6 @@ pub(super) fn reads_only(request: &pb::TxnRequest) -> Option<Serializable> {
     Some(Serializable(serializable))
 }
 
-/// Whether a read may be answered without asking anybody.
+/// Whether a read may use the local state without contacting the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Serializable(pub(super) bool);

@@ -1,5 +1,5 @@
-//! The Election service (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>): an election is a queue
-//! of keys whose first is the leader; its value is what it proclaims.
+//! etcd's Election service (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>).
+//! An election is a queue of keys. The oldest key is the leader, and its value is the leader's proclamation.
 
 use autoradio_cluster::caller::Asker;
 use autoradio_machine::{Op, PutRequest, Response as Answer};
@@ -26,7 +26,7 @@ pub(super) struct ElectionService {
     pub(super) queues: Queues,
 }
 
-/// Who waits for his turn, or observes, keeps the name for as long as he likes.
+/// Limits the name's size, because a candidate or observer can keep it in memory indefinitely.
 fn check_name(name: &[u8]) -> Result<(), EtcdError> {
     if name.len() > NAMING_MAX_BYTES { Err(EtcdError::RequestTooLarge) } else { Ok(()) }
 }
@@ -39,7 +39,8 @@ fn given(leader: Option<LeaderKey>) -> Result<LeaderKey, EtcdError> {
 impl Election for ElectionService {
     type ObserveStream = While<ReceiverStream<Result<LeaderResponse, Status>>>;
 
-    /// Answers when the candidate leads. As in etcd, the header is of the moment when it entered.
+    /// Responds once the candidate is the leader. As in etcd, the header has the revision at which it entered the
+    /// queue.
     async fn campaign(&self, request: Request<CampaignRequest>) -> Result<Response<CampaignResponse>, Status> {
         let (asker, request) = (Asker::of(&request), request.into_inner());
         check_size(&request)?;
@@ -53,7 +54,7 @@ impl Election for ElectionService {
         Ok(Response::new(CampaignResponse { header, leader: Some(leader) }))
     }
 
-    /// Gives the leader's key another value.
+    /// Sets a new value on the leader's key.
     async fn proclaim(&self, request: Request<ProclaimRequest>) -> Result<Response<ProclaimResponse>, Status> {
         let (asker, request) = (Asker::of(&request), request.into_inner());
         check_size(&request)?;
@@ -79,7 +80,8 @@ impl Election for ElectionService {
         Ok(Response::new(LeaderResponse { header: Some(header(raft, revision)), kv: Some(kv) }))
     }
 
-    /// Sends the leader, whatever it proclaims, and every leader after it, until the client or the node ends.
+    /// Streams the current leader, its proclamations and all later leaders, until the client disconnects or the node
+    /// stops.
     async fn observe(&self, request: Request<LeaderRequest>) -> Result<Response<Self::ObserveStream>, Status> {
         let (sender, receiver) = mpsc::channel(LEADERS_QUEUED);
         let led = require_leader::wanted(request.metadata());
@@ -96,13 +98,13 @@ impl Election for ElectionService {
                 () = context.stop.cancelled() => Status::unavailable("etcdserver: server stopped"),
                 () = require_leader::lost(&context.raft), if led => require_leader::no_leader(),
             };
-            // Told without waiting: who reads nothing is not told why.
+            // Do not wait for room in the channel: a client that does not read misses the reason.
             let _told = sender.try_send(Err(why));
         });
         Ok(Response::new(While::new(ReceiverStream::new(receiver), lost)))
     }
 
-    /// Gives the lead, or the candidacy, up. Who has neither any more is told nothing else.
+    /// Gives up leadership or a candidacy. It also succeeds if the key no longer exists.
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
         let asker = Asker::of(&request);
         let LeaderKey { key, rev, .. } = given(request.into_inner().leader)?;
@@ -110,3 +112,5 @@ impl Election for ElectionService {
         Ok(Response::new(ResignResponse { header: Some(header(&self.queues.context.raft, revision)) }))
     }
 }
+
+//~ asker>requester given>required_leader_key led>requires_leader _told>_sent why>status place>entry

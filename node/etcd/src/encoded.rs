@@ -1,5 +1,5 @@
-//! Answers that are encoded before they are sent: a large one takes long, and the thread that sends it has others to serve. Long
-//! values are not copied, but shared with the store.
+//! Pre-encoded responses. Encoding a large response is slow, so it must not happen on the runtime thread that sends it.
+//! Long values are shared with the store instead of being copied.
 
 use std::{
     convert::Infallible,
@@ -17,18 +17,18 @@ use tonic::Status;
 
 use super::{event::put_pair, message_bytes::MessageBytes, watch_responses::trailers};
 
-/// The field of [`RangeResponse`] that holds the pairs.
+/// The protobuf field number of the key-value pairs in [`RangeResponse`].
 const KVS: u32 = 2;
 
-/// The most that etcd's own client takes in one message.
+/// The largest message that etcd's own client accepts.
 const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 
-/// The bytes of an answer, in the extensions of one that has nothing else. Taken once.
+/// Response extension that holds the encoded body, which replaces the response's empty one. It can be taken once.
 #[derive(Clone, Debug)]
 pub(super) struct Encoded(Arc<Mutex<Option<MessageBytes>>>);
 
 impl Encoded {
-    /// A range's answer.
+    /// Encodes a range response.
     pub(super) fn range(header: ResponseHeader, found: &Found) -> Result<Self, Refusal> {
         let mut parts = MessageBytes::default();
         parts.put(&RangeResponse { header: Some(header), ..RangeResponse::default() });
@@ -44,16 +44,16 @@ impl Encoded {
     }
 }
 
-/// The answer with the body that its extensions have for it.
+/// Replaces the response's body with its [`EncodedResponse`] extension, if it has one.
 pub(super) fn in_place(mut answer: Response) -> Response {
     let encoded = answer.extensions_mut().remove::<Encoded>();
-    match encoded.and_then(|encoded| encoded.0.lock().expect("nothing panics while it holds an answer").take()) {
+    match encoded.and_then(|encoded| encoded.0.lock().expect("the lock is not poisoned").take()) {
         Some(parts) => answer.map(|_nothing| Body::new(Whole { parts, ended: false })),
         None => answer,
     }
 }
 
-/// One message, and that it went well.
+/// A body with one message, followed by an OK status.
 struct Whole {
     parts: MessageBytes,
     ended: bool,
@@ -98,7 +98,7 @@ mod tests {
             let mut empty = Response::new(Body::empty());
             empty.extensions_mut().insert(Encoded::range(header, &found).unwrap());
             let body = in_place(empty).into_body().collect().await.unwrap();
-            let status = Status::from_header_map(body.trailers().expect("it ends"));
+            let status = Status::from_header_map(body.trailers().expect("the body has trailers"));
             assert_eq!(status.map(|status| status.code()), Some(tonic::Code::Ok));
             let (bytes, wanted) = (body.to_bytes(), responses::range(header, found).encode_to_vec());
             assert_eq!(bytes[..5], [&[0][..], &u32::try_from(wanted.len()).unwrap().to_be_bytes()[..]].concat());
@@ -107,3 +107,5 @@ mod tests {
         assert!(in_place(Response::new(Body::empty())).into_body().collect().await.unwrap().trailers().is_none());
     }
 }
+
+//~ Encoded>EncodedResponse in_place>insert_encoded_body answer>response Whole>UnaryBody the_bytes_are_those_that_would_have_been_made_on_the_way>encoding_matches_prost

@@ -1,12 +1,12 @@
-//! What clients are told when something fails: etcd's codes and texts (etcd's `api/v3rpc/rpctypes/error.go`). Its Go
-//! client turns texts back into errors, so that they must be exact.
+//! Maps errors to etcd's status codes and messages (etcd's `api/v3rpc/rpctypes/error.go`).
+//! The messages must match exactly, because etcd's Go client parses them back into error values.
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{AuthRefusal, Refusal};
 use autoradio_store::ConsensusError;
 use tonic::{Code, Status};
 
-/// What is refused before the machine is asked.
+/// Errors that the services detect themselves, without the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EtcdError {
     InvalidSortOption,
@@ -36,7 +36,7 @@ impl EtcdError {
             Self::InvalidSortOption => (Code::InvalidArgument, "etcdserver: invalid sort option"),
             Self::RequestTooLarge => (Code::InvalidArgument, "etcdserver: request is too large"),
             Self::TxnTooDeep => (Code::InvalidArgument, "etcdserver: transactions are nested too deeply"),
-            Self::UnknownOption => (Code::InvalidArgument, "etcdserver: a value of the request is not known here"),
+            Self::UnknownOption => (Code::InvalidArgument, "etcdserver: the request contains an unknown enum value"),
             Self::NotLearner => (Code::FailedPrecondition, "etcdserver: can only promote a learner member"),
             Self::LearnerNotReady => {
                 (Code::FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")
@@ -44,7 +44,7 @@ impl EtcdError {
             Self::MemberNotFound => (Code::NotFound, "etcdserver: member not found"),
             Self::BadPeerUrls => (Code::InvalidArgument, "etcdserver: given member URLs are invalid"),
             Self::HashGiven => {
-                (Code::InvalidArgument, "etcdserver: hashes of passwords are not taken; give the password itself")
+                (Code::InvalidArgument, "etcdserver: password hashes are not accepted; send the password itself")
             }
             Self::NotLeader => (Code::FailedPrecondition, "etcdserver: not leader"),
             Self::UnhealthyCluster => (Code::Unavailable, "etcdserver: unhealthy cluster"),
@@ -54,7 +54,7 @@ impl EtcdError {
             Self::BadTransferee => (Code::FailedPrecondition, "etcdserver: bad leader transferee"),
             Self::EmptyKey => (Code::InvalidArgument, "etcdserver: key is not provided"),
             Self::TooManyRequests => (Code::ResourceExhausted, "etcdserver: too many requests"),
-            // The texts of etcd's `client/v3/concurrency` and `v3election`, which have no codes.
+            // These messages come from etcd's `client/v3/concurrency` and `v3election`, which set no status code.
             Self::LockLost => (Code::Unknown, "mutex: session is expired"),
             Self::ElectionNotLeader => (Code::Unknown, "election: not leader"),
             Self::ElectionNoLeader => (Code::Unknown, "election: no leader"),
@@ -74,7 +74,7 @@ impl From<EtcdError> for Status {
 pub(super) fn from_raft(error: &RaftError) -> Status {
     match error {
         RaftError::Consensus(ConsensusError::Refused(refusal)) => from_refusal(refusal),
-        // Without a majority etcd says this, too: it waits for one until the time is up.
+        // etcd also reports a timeout when it has no majority, because it waits for one until the deadline.
         RaftError::Consensus(ConsensusError::Timeout(_) | ConsensusError::NoQuorum) | RaftError::NoLeader => {
             Status::unavailable("etcdserver: request timed out")
         }
@@ -82,7 +82,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(ConsensusError::NotLeader { .. })
         | RaftError::Forward { .. }
         | RaftError::LeaderReplaced => Status::unavailable("etcdserver: leader changed"),
-        // In etcd's words: there, too, it is room on a disk that is missing.
+        // etcd's quota error is the closest match for a full disk.
         RaftError::Consensus(ConsensusError::NoSpace(_)) => from_refusal(&Refusal::NoSpace),
         RaftError::Consensus(ConsensusError::TooLarge { .. }) => EtcdError::RequestTooLarge.into(),
         RaftError::Consensus(ConsensusError::Stopped(_)) => Status::unavailable("etcdserver: server stopped"),
@@ -90,7 +90,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
     }
 }
 
-/// The status for what the machine refused; the texts are its own.
+/// The status for a state machine rejection. The message is the rejection's own text.
 pub(super) fn from_refusal(refusal: &Refusal) -> Status {
     let code = match refusal {
         Refusal::EmptyKey
@@ -116,7 +116,7 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
         | Refusal::AnswerTooLarge
         | Refusal::LeaseFull
         | Refusal::Full { .. } => Code::ResourceExhausted,
-        // etcd's server sends this one so, whatever its table says.
+        // etcd's server sends `Unknown` for this error, although its own table lists another code.
         Refusal::NotEnoughStarted => Code::Unknown,
         Refusal::NotReadOnly => Code::Internal,
         Refusal::Corrupt | Refusal::ContentUnreadable { .. } => Code::DataLoss,
@@ -151,7 +151,7 @@ fn auth_code(refusal: &AuthRefusal) -> Code {
     }
 }
 
-/// What a watch is told that is refused: etcd sends the whole error as Go writes it.
+/// The `cancel_reason` of a rejected watch. etcd sends the whole gRPC error as Go formats it.
 pub(super) fn cancel_reason(refusal: &Refusal) -> String {
     let code = match refusal {
         Refusal::Auth(AuthRefusal::InvalidToken) => "Unauthenticated",
@@ -160,3 +160,5 @@ pub(super) fn cancel_reason(refusal: &Refusal) -> String {
     };
     format!("rpc error: code = {code} desc = {refusal}")
 }
+
+//~ TransferTooLong>TransferTimedOut

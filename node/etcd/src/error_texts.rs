@@ -1,12 +1,12 @@
-//! Refusals of the gRPC library in the words of etcd's, which clients and test suites know.
+//! Rewrites tonic's errors into etcd's wording, which clients and test suites match on.
 
 use axum::{body::Body, response::Response};
 use tonic::{Code, Status};
 
-/// How tonic begins to say that a message is too large.
+/// The prefix of tonic's error for an oversized message.
 const TOO_LARGE: &str = "Error, decoded message length too large: found ";
 
-/// The status in etcd's words; others as they are.
+/// Rewrites an oversized-message error into etcd's wording. Any other status is returned unchanged.
 pub(super) fn in_etcds(status: Status) -> Status {
     let sizes = |rest: &str| {
         let (found, limit) = rest.strip_suffix(" bytes")?.split_once(" bytes, the limit is: ")?;
@@ -21,9 +21,9 @@ pub(super) fn in_etcds(status: Status) -> Status {
     }
 }
 
-/// An answer, in etcd's words where it is such a refusal.
+/// Applies [`to_etcd_wording`] to a response whose headers carry an error.
 pub(super) fn translate(answer: Response) -> Response {
-    // Answers that are no refusals have their status in the trailers.
+    // A successful response has its status in the trailers, not the headers.
     if !answer.headers().contains_key(Status::GRPC_STATUS) {
         return answer;
     }
@@ -47,3 +47,5 @@ mod tests {
         assert_eq!(in_etcds(Status::out_of_range(format!("{TOO_LARGE}?"))).code(), Code::OutOfRange);
     }
 }
+
+//~ in_etcds>to_etcd_wording answer>response ours>translated sizes_are_kept_and_other_words_too>sizes_are_kept_and_other_errors_are_unchanged

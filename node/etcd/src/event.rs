@@ -1,4 +1,4 @@
-//! An event that many watches take: encoded once, by the first that does.
+//! An event shared by many watches. The first watch that sends it encodes it for all of them.
 
 use std::{ops::Deref, sync::OnceLock};
 
@@ -12,12 +12,12 @@ use super::{
     responses,
 };
 
-/// Fields of `mvccpb.Event` and `mvccpb.KeyValue`.
+/// Protobuf field numbers in `mvccpb.Event` and `mvccpb.KeyValue`.
 const KV: u32 = 2;
 const PREV_KV: u32 = 3;
 const VALUE: u32 = 5;
 
-/// An event, and its bytes as watches send them.
+/// An event with its cached encodings.
 #[derive(Debug)]
 pub(super) struct SharedEvent {
     event: Event,
@@ -40,7 +40,7 @@ impl Deref for SharedEvent {
 }
 
 impl SharedEvent {
-    /// As an `mvccpb.Event`; the pair before only where it is asked for.
+    /// The event as an encoded `mvccpb.Event`, with the previous key-value pair if `with_prev` is set.
     pub(super) fn encoded(&self, with_prev: bool) -> &MessageBytes {
         match &self.event.prev_kv {
             Some(before) if with_prev => self.with_prev.get_or_init(|| encode(&self.event, Some(before))),
@@ -63,7 +63,7 @@ fn encode(event: &Event, before: Option<&KeyValue>) -> MessageBytes {
     parts
 }
 
-/// A pair as a field. Its value is shared with the store, unless it is short.
+/// Appends a key-value pair as field `tag`. A long value is shared with the store instead of being copied.
 pub(super) fn put_pair(parts: &mut MessageBytes, tag: u32, kv: &KeyValue) {
     let before = responses::pair(KeyValue { value: Bytes::new(), lease: 0, ..kv.clone() });
     let after = mvccpb::KeyValue { lease: kv.lease, ..mvccpb::KeyValue::default() };
@@ -112,3 +112,5 @@ mod tests {
         }
     }
 }
+
+//~ the_bytes_are_those_of_the_message_and_are_made_once>encoding_matches_prost_and_is_cached

@@ -1,8 +1,9 @@
-//! Events on their way to the streams of watches: shared by all of them, and bounded in all.
+//! Batches of events, shared by all watch streams and bounded in total size.
 //!
-//! A stream whose client reads nothing keeps the news since it stood still, and with them values that the store has
-//! forgotten. So the oldest events are taken back when there are too many bytes of them: who comes to those then reads the
-//! store's history, as who is too far behind.
+//! A stream whose client does not read keeps its undelivered batches alive, including values that the store has already
+//! compacted.
+//! So the oldest events are evicted when the total is too large. A stream that reaches an evicted batch reads the
+//! store's history instead.
 
 use std::{
     collections::VecDeque,
@@ -17,35 +18,35 @@ use super::{
     limits::{HUB_BATCH_BYTES, HUB_BYTES_MAX, HUB_KEYS_MAX},
 };
 
-/// What an event takes besides its keys and values: its fields, and short ones again as they are sent.
+/// An event's overhead beyond its keys and values: the struct, and the encoded copy of short fields.
 const EVENT_BYTES: usize = 512;
 
-const UNPOISONED: &str = "nothing panics while it holds events";
+const UNPOISONED: &str = "the event lock is not poisoned";
 
-/// All events of one moment.
+/// The events of one batch of applied entries.
 #[derive(Debug)]
 pub(super) struct Batch {
     events: Mutex<Option<Arc<[SharedEvent]>>>,
-    /// What changed; `None` for anything.
+    /// The changed keys. `None` means that any key may have changed.
     pub(super) keys: Option<Vec<Bytes>>,
-    /// The first revision, and the last.
+    /// The batch covers the revisions `from..=through`.
     pub(super) from: Revision,
     pub(super) through: Revision,
 }
 
 impl Batch {
-    /// One whose events have to be read from the store's history.
+    /// A batch whose events must be read from the store's history.
     pub(super) fn without_events(keys: Option<Vec<Bytes>>, from: Revision, through: Revision) -> Arc<Self> {
         Arc::new(Self { events: Mutex::default(), keys, from, through })
     }
 
-    /// The events; `None` where they were taken back, or were too large.
+    /// The events, or `None` if they were evicted or too large to keep.
     pub(super) fn events(&self) -> Option<Arc<[SharedEvent]>> {
         self.events.lock().expect(UNPOISONED).clone()
     }
 }
 
-/// Batches that somebody has not taken yet, oldest first.
+/// The batches that some stream may still hold, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Batches {
     kept: VecDeque<(usize, Weak<Batch>)>,
@@ -53,7 +54,7 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    /// A batch of these events, of which there is one at least; without them where they are too large to be remembered.
+    /// Creates a batch from at least one event. If the events are too large, the batch omits them.
     pub(super) fn add(&mut self, events: &[Event], through: Revision) -> Arc<Batch> {
         let bytes = events.iter().map(cost_bytes).sum();
         let from = events.first().map_or(through, |event| event.kv.mod_revision);
@@ -79,7 +80,7 @@ impl Batches {
     }
 }
 
-/// What is kept with an event: also the pair before it, which a delete consists of.
+/// The memory that an event retains. The previous pair counts too, and is most of a delete.
 fn cost_bytes(event: &Event) -> usize {
     let pair = |kv: &KeyValue| kv.key.len() + kv.value.len();
     EVENT_BYTES + pair(&event.kv) + event.prev_kv.as_ref().map_or(0, pair)
@@ -91,14 +92,14 @@ mod tests {
 
     use super::*;
 
-    /// A key that had so many bytes is deleted.
+    /// The event for deleting a key whose value had `bytes` bytes.
     fn deletes(bytes: usize) -> Vec<Event> {
         let kv = KeyValue { key: "k".into(), ..KeyValue::default() };
         let before = KeyValue { value: vec![7; bytes].into(), ..kv.clone() };
         vec![Event { kind: EventKind::Delete, kv, prev_kv: Some(before) }]
     }
 
-    /// A watch that nobody read kept 256 deletes with all that had been deleted: nothing was counted for it.
+    /// Otherwise an unread watch could retain the deleted values of 256 batches without any of them being counted.
     #[test]
     fn what_was_before_counts_and_the_oldest_are_taken_back() {
         let mut batches = Batches::default();
@@ -114,6 +115,8 @@ mod tests {
         );
         drop(stalled);
         batches.add(&deletes(1), 200);
-        assert_eq!(batches.kept.len(), 1, "what all have taken is nowhere");
+        assert_eq!(batches.kept.len(), 1, "batches that no stream holds are dropped");
     }
 }
+
+//~ kept>retained what_was_before_counts_and_the_oldest_are_taken_back>previous_values_count_and_oldest_batches_are_evicted

@@ -1,4 +1,4 @@
-//! gRPC's health service, as etcd answers it: the node as a whole serves; parts of it are not told apart.
+//! The gRPC health service. As in etcd, it reports only on the node as a whole, not on individual services.
 
 use autoradio_proto::health::{
     HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus, health_server::Health,
@@ -29,13 +29,13 @@ impl Health for HealthService {
         serving(request.get_ref()).map(Response::new)
     }
 
-    /// Says that the node serves, and that it does not any more when it stops.
+    /// Sends `Serving` at once, and `NotServing` when the node stops.
     async fn watch(&self, request: Request<HealthCheckRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let first = serving(request.get_ref())?;
         let (sender, receiver) = mpsc::channel(2);
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
-            // There is room for both: neither waits.
+            // The channel has room for both messages.
             let _told = sender.try_send(Ok(first));
             tokio::select! {
                 () = sender.closed() => {}
@@ -48,3 +48,5 @@ impl Health for HealthService {
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 }
+
+//~ _told>_sent

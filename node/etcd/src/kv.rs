@@ -1,4 +1,4 @@
-//! The KV service.
+//! etcd's KV service.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{
@@ -26,12 +26,12 @@ use super::{
 
 pub(super) struct KvService {
     pub(super) raft: RaftHandle,
-    /// For answers that clients have not taken.
+    /// Limits the memory of responses that clients have not read yet.
     pub(super) shelf: Shelf,
     pub(super) long: LongReads,
 }
 
-/// Refuses what would make the log's entries too large.
+/// Rejects a request that would make too large a log entry.
 pub(super) fn check_size(request: &impl Message) -> Result<(), Status> {
     if request.encoded_len() > REQUEST_MAX_BYTES {
         return Err(EtcdError::RequestTooLarge.into());
@@ -40,7 +40,8 @@ pub(super) fn check_size(request: &impl Message) -> Result<(), Status> {
 }
 
 impl KvService {
-    /// Reads what takes long, or much memory to answer: apart, with room for the answer, which is encoded there as well.
+    /// Serves a slow or large range. It reserves memory for the response, then reads and encodes it on a blocking
+    /// thread.
     async fn range_apart(&self, asker: Asker, request: Range) -> Result<Response<RangeResponse>, Status> {
         let most = if request.count_only { 0 } else { self.raft.read(|machine| machine.size().bytes) };
         let mut place = self.shelf.take(usize::try_from(most).unwrap_or(usize::MAX)).await?;
@@ -58,7 +59,7 @@ impl KvService {
         Ok(response)
     }
 
-    /// Carries out a transaction that only reads.
+    /// Runs a read-only transaction.
     async fn read_txn(&self, asker: &Asker, request: Txn) -> Result<(Revision, Answer), Status> {
         let short = self.raft.read_as(asker, |machine, who| txn(machine, who, &request, SHORT)).await;
         let found = match short {
@@ -73,8 +74,8 @@ impl KvService {
         found.map_err(|refusal| from_refusal(&refusal))
     }
 
-    /// Room for the answer to what was carried out. Where there is none its client is not told how it went, as when its time is
-    /// up: it may have happened.
+    /// Reserves memory for the response to a completed command. If none is free, the client gets a timeout, which tells
+    /// it that the command may have been applied.
     fn place(&self, answer: &Answer) -> Result<Option<Place>, Status> {
         self.shelf.try_take(of_answer(answer)).map_err(|_full| Status::unavailable("etcdserver: request timed out"))
     }
@@ -83,14 +84,15 @@ impl KvService {
         self.raft.propose_as(asker, command).await.map_err(|error| from_raft(&error))
     }
 
-    /// Deletes a range. One with more keys than a command may change goes in pieces, each with a revision of its own: it may
-    /// be what has filled the store.
+    /// Deletes a range. A range with more keys than one command may change is deleted in batches, each with its own
+    /// revision.
+    /// It cannot simply be rejected, because it may be what has filled the store.
     async fn delete_all(&self, asker: &Asker, mut rest: DeleteRequest) -> Result<(Revision, Answer), Status> {
         let mut before = 0;
         loop {
             let whole = self.raft.propose_as(asker, Command::Delete(rest.clone())).await;
             let too_many = matches!(&whole, Err(error) if error.refusal() == Some(&Refusal::TooManyKeys));
-            // Pairs from before are one answer.
+            // With `prev_kv`, all pairs must be in one response, so the delete cannot be split.
             let piece = if too_many && !rest.prev_kv {
                 let of = rest.clone();
                 self.long.read(move |machine| machine.first_of(&of, DELETE_PIECE)).await?
@@ -109,32 +111,32 @@ impl KvService {
         }
     }
 
-    /// Waits until what this node has may be read; serializable reads never leave it.
+    /// Waits until a read is linearizable. Serializable reads use the local state at once.
     async fn pass(&self, serializable: bool) -> Result<(), Status> {
         if serializable { Ok(()) } else { self.raft.barrier().await.map_err(|error| from_raft(&error)) }
     }
 }
 
-/// A range, if somebody may read it, with the revision at which it was read.
+/// Checks permission and reads a range. Also returns the revision of the read.
 fn range(machine: &Machine, who: &Who, request: &Range, budget: Budget) -> Result<(Found, Revision), Refusal> {
     machine.permit(who, Access::Read(&request.key, &request.range_end))?;
     Ok((machine.range_within(request, budget)?, machine.revision()))
 }
 
-/// The same for a transaction that only reads.
+/// Checks permission and runs a read-only transaction.
 fn txn(machine: &Machine, who: &Who, request: &Txn, budget: Budget) -> Result<(Revision, Answer), Refusal> {
     machine.permit(who, Access::Txn(request))?;
     Ok((machine.revision(), machine.read_txn(request, budget)?))
 }
 
-/// An answer that keeps its place until its client has taken it.
+/// Builds a response that holds its memory reservation until the client has read it.
 fn told<T>(answer: T, place: Option<Place>) -> Response<T> {
     let mut response = Response::new(answer);
     place.map(|place| response.extensions_mut().insert(place.until_taken()));
     response
 }
 
-/// The answer to the last of several deletes, with what those before it deleted.
+/// Adds the count from earlier batches to the response of the last batch of a delete.
 fn add_deleted(answer: Answer, before: i64) -> Answer {
     match answer {
         Answer::Delete { deleted, prev_kvs } => Answer::Delete { deleted: deleted + before, prev_kvs },
@@ -154,7 +156,7 @@ impl Kv for KvService {
         self.pass(serializable).await?;
         let read = |machine: &Machine, who: &Who| -> Result<_, Refusal> {
             let (found, revision) = range(machine, who, &request, SHORT)?;
-            // Where there is no room for it now, it must not wait here until there is.
+            // Do not wait for memory while holding the result. The slow path reserves first and then reads again.
             let place = self.shelf.try_take(of_range(&found));
             Ok(place.ok().map(|place| (found, revision, place)))
         };
@@ -206,7 +208,7 @@ impl Kv for KvService {
         Ok(told(responses::txn(header(&self.raft, revision), response)?, place))
     }
 
-    /// `physical` asks to wait until what is compacted is gone from the store: here it is at once.
+    /// Ignores `physical`, which asks to wait until compacted data is removed, because removal is immediate.
     async fn compact(&self, request: Request<CompactionRequest>) -> Result<Response<CompactionResponse>, Status> {
         let (asker, revision) = (Asker::of(&request), request.into_inner().revision);
         loop {
@@ -219,3 +221,5 @@ impl Kv for KvService {
         }
     }
 }
+
+//~ asker>requester shelf>budget long>long_reads range_apart>long_range most>bytes_max place#5>reserve place#0>reservation place#6>reservation place#7>reservation place#10>reservation place#11>reservation place#14>reservation place#16>reservation place#19>reservation place#22>reservation place#3>reservation told>reserved_response pass>read_barrier piece>batch answer>result

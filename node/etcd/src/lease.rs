@@ -1,4 +1,4 @@
-//! The Lease service. Time is counted by the leader alone: keep-alives go there from any node.
+//! etcd's Lease service. Only the leader keeps lease timers, so every node forwards keep-alives to it.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{Access, Command, LeaseId, Response as Answer};
@@ -20,7 +20,7 @@ use super::{
     responses::misfit,
 };
 
-/// A lease that there is not has this time to live.
+/// The TTL reported for a lease that does not exist.
 const EXPIRED_S: i64 = -1;
 
 #[derive(Clone)]
@@ -37,10 +37,10 @@ impl LeaseService {
         checked.await.map_err(|refusal| from_refusal(&refusal))
     }
 
-    /// Whoever might end it may keep it alive.
+    /// Renews a lease. This needs the same permission as revoking it.
     async fn keep(&self, asker: &Asker, id: LeaseId) -> Result<LeaseKeepAliveResponse, Status> {
         self.permit(asker, Access::LeaseChange(id)).await?;
-        // Of before: a client must not hear of a lease that was kept at a revision at which it was over (as etcd).
+        // As in etcd, take the header first, so that it never has a revision at which the lease was already revoked.
         let header = Some(header_now(&self.raft));
         let ttl = self.raft.keep_lease_anywhere(id).await.map_err(|error| from_raft(&error))?;
         Ok(LeaseKeepAliveResponse { header, id, ttl })
@@ -94,7 +94,7 @@ impl Lease for LeaseService {
         let (sender, receiver) = mpsc::channel(ANSWERS_QUEUED);
         let (service, stop, asker) = (self.clone(), self.stop.clone(), Asker::of(&request));
         let closed = sender.clone();
-        // Ends with the stream, the client, or the node.
+        // The task ends when the request stream ends, the client disconnects or the node stops.
         self.tasks.spawn(async move {
             tokio::select! {
                 () = service.keep_all(asker, request.into_inner(), sender) => {}
@@ -111,7 +111,7 @@ impl Lease for LeaseService {
     ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
         let asker = Asker::of(&request);
         let LeaseTimeToLiveRequest { id, keys: with_keys } = request.into_inner();
-        // Before anybody is asked, and again with what is told, which may have changed.
+        // Check permission before contacting the leader, and again with the read, because the lease's keys may change.
         let access = if with_keys { Access::LeaseKeys(id) } else { Access::Known };
         self.permit(&asker, access).await?;
         let left_ms = self.raft.lease_left_anywhere(id).await.map_err(|error| from_raft(&error))?;
@@ -133,7 +133,7 @@ impl Lease for LeaseService {
             response.granted_ttl = lease.ttl_s;
             response.keys = keys.unwrap_or_default();
         }
-        // Each with what holds it.
+        // Count each key's bytes and its `Bytes` handle.
         let bytes = response.keys.iter().map(|key| size_of_val(key) + key.len()).sum();
         let place = self.shelf.try_take(bytes).map_err(|_full| Status::from(EtcdError::TooManyRequests))?;
         let mut response = Response::new(response);
@@ -156,3 +156,5 @@ impl Lease for LeaseService {
         Ok(Response::new(LeaseLeasesResponse { header: Some(header_now(&self.raft)), leases }))
     }
 }
+
+//~ asker>requester shelf>budget keep>renew keep_all>renew_all answer>response place>reservation left_ms>remaining_ms

@@ -1,8 +1,12 @@
-//! etcd's v3 API on the client port: etcdctl and etcd's client libraries work against any node.
+//! Serves etcd's v3 API on the client port, so that etcdctl and etcd's client libraries work against any node.
 //!
-//! Each service in a file of its own; what their messages mean in terms of the machine is in `convert` and
-//! `answer`, and what clients are told when something fails in `error`. Behaviour follows etcd's API reference
-//! (<https://etcd.io/docs/v3.5/learning/api/>) and what real etcd was seen to do.
+//! Read [`add_services`] and [`Context`] first. [`WatchHub`] delivers applied events to watches. [`gateway`] is the
+//! JSON gateway, [`v2`] the supported part of the v2 API, and [`backup`] reads and writes snapshot files.
+//!
+//! Each gRPC service has its own module. `convert` and `responses` translate between etcd's messages and the state
+//! machine's, and `error` maps errors to etcd's codes.
+//! The behaviour follows etcd's API reference (<https://etcd.io/docs/v3.5/learning/api/>) and recordings of a real
+//! etcd.
 
 mod alarms;
 mod auth;
@@ -102,19 +106,21 @@ pub fn add_services(routes: Routes, context: &Context) -> Routes {
         .add_service(reflection().build_v1alpha().expect(SOUND).max_decoding_message_size(naming))
 }
 
-const SOUND: &str = "the build made the descriptors";
+const SOUND: &str = "the built-in descriptors are valid";
 
-/// gRPC's reflection: what grpcurl and its like ask for services, methods and messages.
+/// The gRPC reflection service, from which tools such as grpcurl learn the services, methods and messages.
 fn reflection() -> tonic_reflection::server::Builder<'static> {
     tonic_reflection::server::Builder::configure().register_encoded_file_descriptor_set(autoradio_proto::DESCRIPTORS)
 }
 
-/// The header of an answer given at `revision`.
+/// A response header for `revision`.
 fn header(raft: &RaftHandle, revision: Revision) -> ResponseHeader {
     ResponseHeader { cluster_id: raft.cluster_id(), member_id: raft.node_id(), revision, raft_term: raft.term() }
 }
 
-/// The header of an answer at the revision that this node has now.
+/// A response header for this node's current revision.
 fn header_now(raft: &RaftHandle) -> ResponseHeader {
     header(raft, raft.read(autoradio_machine::Machine::revision))
 }
+
+//~ SOUND>VALID_DESCRIPTORS most>message_max naming>small_message_max led>leader_check shelf>budget

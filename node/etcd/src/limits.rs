@@ -1,102 +1,108 @@
-//! Bounds, each with its reason.
+//! The limits of the etcd API, each with its reason.
 
 use std::time::Duration;
 
-/// The version that clients are told: the one whose behaviour was recorded. Clients refuse below 3.0, and choose
-/// features by it.
+/// The etcd version reported to clients, which is the one whose behaviour was recorded. Clients reject versions below
+/// 3.0 and select features by version.
 pub const SERVER_VERSION: &str = "3.5.16";
 
-/// The version that all members agree on, in etcd's terms.
+/// The etcd cluster version reported to clients.
 pub const CLUSTER_VERSION: &str = "3.5.0";
 
-/// etcd's `--max-request-bytes`: larger requests are refused before they are proposed.
+/// etcd's `--max-request-bytes`. Larger requests are rejected before they are proposed.
 pub(super) const REQUEST_MAX_BYTES: usize = 1_572_864;
 
-/// What a gRPC message may have at most: etcd adds 512 KiB to a request for its frame.
+/// Maximum size of a gRPC message. Like etcd, it allows 512 KiB of overhead on top of a request.
 pub(super) const MESSAGE_MAX_BYTES: usize = REQUEST_MAX_BYTES + (512 << 10);
 
-/// How deep transactions may be nested: enough for any client, and the machine's recursion stays shallow. etcd has no
-/// bound of its own; protobuf's decoder ends at a hundred messages.
+/// Maximum nesting of transactions. It is enough for any client and keeps the state machine's recursion shallow. etcd
+/// is limited only by protobuf's decoder, at 100 nested messages.
 pub(super) const TXN_DEPTH_MAX: usize = 16;
 
-/// Keys that go at once where a range has more than one command may delete: half of that, since others may come meanwhile.
+/// Keys per batch when a delete is split. It is half of a command's limit, because more keys may be added meanwhile.
 pub(super) const DELETE_PIECE: usize = autoradio_machine::KEYS_MAX / 2;
 
-/// Answers up to this size are not counted among those that clients have not taken: most are far smaller.
+/// Responses up to this size need no reservation from the response budget. Most are far smaller.
 pub(super) const SMALL_ANSWER_BYTES: usize = 4 << 10;
 
-/// Room for answers that clients have not taken, in KiB. etcd has no bound: a client that asks a thousand times for all there is,
-/// and reads nothing, takes the node's memory.
+/// Memory for responses that clients have not read yet. etcd has no such limit, so a client that requests everything a
+/// thousand times and reads nothing can exhaust its memory.
 pub(super) const SHELF_KIB: u32 = 256 << 10;
 
-/// How long a client waits for room for a large answer.
+/// How long a large response waits for memory from the budget.
 pub(super) const SHELF_WAIT: Duration = Duration::from_secs(5);
 
-/// How long a client waits for the turn of a read that takes long.
+/// How long a slow read waits for earlier slow reads to finish.
 pub(super) const LONG_READ_WAIT: Duration = Duration::from_secs(5);
 
-/// Watches of one stream. etcd has no bound; each costs some hundred bytes.
+/// Maximum number of watches per stream. Each costs a few hundred bytes. etcd has no limit.
 pub(super) const WATCHES_MAX: usize = 10_000;
 
-/// Watches of all streams of a node: some tens of megabytes. etcd has no bound.
+/// Maximum number of watches per node, which cost a few tens of megabytes. etcd has no limit.
 pub(super) const WATCHES_NODE_MAX: usize = 100_000;
 
-/// The keys that all of them watch, in bytes: most have less than a hundred. A key may have a megabyte.
+/// Maximum total size of the watched keys on a node. Most keys are under 100 bytes, but one key may have a megabyte.
 pub(super) const WATCHED_BYTES_MAX: usize = 32 << 20;
 
-/// What a message may have whose call stays open, or which names something only: nobody waits until it is whole, and what was
-/// named is kept for as long as the call is open. Keys of some kilobytes are the longest that were heard of.
+/// Maximum size of a message that belongs to a long-lived call or only carries names.
+/// No timeout applies to receiving such a message, and its names stay in memory while the call is open. The longest
+/// keys known in practice have a few kilobytes.
 pub(super) const NAMING_MAX_BYTES: usize = 64 << 10;
 
-/// Keys of one moment that are looked up: some milliseconds' work. Where more change at once, everybody looks.
+/// Maximum number of changed keys per batch to look up in the watch index, which takes a few milliseconds. After a
+/// larger batch, every subscriber reads the history.
 pub(super) const HUB_KEYS_MAX: usize = 10_000;
 
-/// Batches of events that wait for one who listens, or for all; who is further behind reads history.
+/// Maximum number of batches queued in the hub or for one subscriber. A subscriber that is further behind reads the
+/// history.
 pub(super) const HUB_BATCHES: usize = 256;
 
-/// Notices of events that are handed out before others have their turn, one for each watch that an event is for: some
-/// milliseconds' work.
+/// Notices that the hub prepares before it yields, which takes a few milliseconds. Each matching watch counts as one.
 pub(super) const NOTICES_AT_ONCE: usize = 10_000;
 
-/// Notices that wait for all who listen, of a node: some tens of megabytes. Who does not take his reads history.
+/// Maximum number of queued notices per node, which cost a few tens of megabytes. Beyond it, subscribers read the
+/// history.
 pub(super) const NOTICES_MAX: usize = 262_144;
 
-/// Answers of a stream that wait for a slow client.
+/// Maximum number of responses per stream that are queued for a slow client.
 pub(super) const ANSWERS_QUEUED: usize = 16;
 
-/// Leaders that an observer is told before it has read them: each may proclaim as much as a request holds.
+/// Responses queued for an election observer. Only one, because a proclamation can be as large as a request.
 pub(super) const LEADERS_QUEUED: usize = 1;
 
-/// Revisions looked through while the machine is held once: some hundred microseconds.
+/// Revisions of history scanned per read of the state machine, which takes a few hundred microseconds.
 pub(super) const HISTORY_WINDOW: i64 = 1_000;
 
-/// Events of one watch answer in bytes, about, unless one revision has more: below clients' least limit of 4 MiB.
+/// Approximate maximum size of a watch response, unless one revision is larger. It is below 4 MiB, the lowest limit
+/// among clients.
 pub(super) const ANSWER_BYTES: usize = 1 << 20;
 
-/// Watches that asked for progress are told it after so long without events (etcd's `progressReportInterval`).
+/// Idle time after which a watch with `progress_notify` gets a progress response (etcd's `progressReportInterval`).
 pub(super) const PROGRESS_EVERY: Duration = Duration::from_secs(600);
 
-/// Snapshots that are sent at a time: each keeps the store as it was when it began.
+/// Maximum number of concurrent snapshot downloads. Each retains the version of the store at which it began.
 pub(super) const SNAPSHOTS_MAX: usize = 4;
 
-/// How long a client may take over answers to keep-alives.
+/// How long a client may take to accept a keep-alive response.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A batch with more bytes is not remembered by the hub: streams read it from history.
+/// The hub does not keep the events of a larger batch. Streams read them from the history.
 pub(super) const HUB_BATCH_BYTES: usize = 1 << 20;
 
-/// What the hub remembers in all for streams that are behind, in bytes: some thousand ordinary changes, and all of a
-/// moment's for those who are on their way.
+/// Total size of the events that the hub keeps for lagging streams. It fits a few thousand ordinary changes, and the
+/// largest batch while that is being delivered.
 pub(super) const HUB_BYTES_MAX: usize = 16 << 20;
 
-/// What a stream of watches is given at once of the store's history, in bytes, about: a client that stops reading keeps it.
+/// Approximate amount of history buffered for a watch stream at a time. It stays in memory if the client stops reading.
 pub(super) const PORTION_BYTES: usize = 256 << 10;
 
-/// Answers in bytes that wait on a node for clients which have not taken them, of all streams together.
+/// Total size of the unread watch responses on a node.
 pub(super) const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// Calls that wait for a lock or to lead an election, for each node. etcd has no bound; each costs some kilobytes.
+/// Maximum number of calls per node that wait for a lock or an election. Each costs a few kilobytes. etcd has no limit.
 pub(super) const QUEUE_WAITS_MAX: usize = 10_000;
 
-/// The time to live of a lease that a lock or a campaign without one is given (etcd's `defaultSessionTTL`).
+/// TTL of the lease granted to a lock or campaign request that names none (etcd's `defaultSessionTTL`).
 pub(super) const QUEUE_LEASE_TTL_S: i64 = 60;
+
+//~ DELETE_PIECE>DELETE_BATCH_KEYS SMALL_ANSWER_BYTES>SMALL_RESPONSE_BYTES SHELF_KIB>RESPONSE_BUDGET_KIB SHELF_WAIT>RESPONSE_BUDGET_TIMEOUT LONG_READ_WAIT>LONG_READ_TIMEOUT NAMING_MAX_BYTES>SMALL_MESSAGE_MAX_BYTES NOTICES_AT_ONCE>NOTICES_PER_YIELD ANSWERS_QUEUED>RESPONSES_QUEUED ANSWER_BYTES>WATCH_RESPONSE_BYTES PROGRESS_EVERY>PROGRESS_INTERVAL PORTION_BYTES>HISTORY_CHUNK_BYTES WAITING_BYTES_MAX>WATCH_BUFFER_BYTES_MAX

@@ -1,5 +1,5 @@
-//! The Lock service (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>): a lock is a queue of keys,
-//! and is held by the first for as long as its lease lives.
+//! etcd's Lock service (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>).
+//! A lock is a queue of keys. The oldest key holds the lock for as long as its lease lives.
 
 use autoradio_cluster::caller::Asker;
 use autoradio_machine::{Command, DeleteRequest};
@@ -19,7 +19,8 @@ pub(super) struct LockService {
 
 #[tonic::async_trait]
 impl Lock for LockService {
-    /// Answers when the lock is held. Without a lease it gets one, which the client learns from the key.
+    /// Responds once the lock is acquired. A request without a lease is granted one, whose id is part of the returned
+    /// key.
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
         let (asker, request) = (Asker::of(&request), request.into_inner());
         check_size(&request)?;
@@ -30,7 +31,7 @@ impl Lock for LockService {
         Ok(Response::new(LockResponse { header, key: turn.place.key }))
     }
 
-    /// Deletes the key, whoever asks. A key that there is not is no failure.
+    /// Deletes the key, even if the caller is not the lock's holder. A missing key is not an error.
     async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
         let (asker, request) = (Asker::of(&request), request.into_inner());
         check_size(&request)?;
@@ -39,3 +40,5 @@ impl Lock for LockService {
         Ok(Response::new(UnlockResponse { header: Some(header(&self.queues.context.raft, done.revision)) }))
     }
 }
+
+//~ asker>requester turn>ownership

@@ -1,7 +1,7 @@
-//! Reads that take long, of much of the store or all of it: on a thread of their own, one after the other.
+//! Runs slow reads of large parts of the store on a blocking thread, one at a time.
 //!
-//! On one of the runtime's threads such a read would stop whatever else is served there, audio as well; and many beside each
-//! other would take the processors from all who listen.
+//! On a runtime thread, such a read would stall other tasks, including audio. Running many in parallel would take CPU
+//! time from listeners.
 
 use std::sync::Arc;
 
@@ -12,10 +12,11 @@ use tonic::Status;
 
 use super::{error::EtcdError, limits::LONG_READ_WAIT};
 
-/// What may be read where others are served: some milliseconds' work, and what etcd's clients take in one message.
+/// The budget for a read on a runtime thread: a few milliseconds of work, and a result that etcd clients accept in one
+/// message.
 pub(super) const SHORT: Budget = Budget::new(10_000, 1 << 20);
 
-/// The turn of long reads. Clones are one.
+/// Serializes slow reads. Clones share the permit.
 #[derive(Clone)]
 pub(super) struct LongReads {
     raft: RaftHandle,
@@ -27,7 +28,7 @@ impl LongReads {
         Self { raft, turn: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Reads what this node has, when it is its turn.
+    /// Waits for the permit, then runs `read` on the local state.
     pub(super) async fn read<R: Send + 'static>(
         &self,
         read: impl FnOnce(&Machine) -> R + Send + 'static,
@@ -36,10 +37,12 @@ impl LongReads {
         let turn = turn.map_err(|_| Status::from(EtcdError::TooManyRequests))?;
         let raft = self.raft.clone();
         let reading = tokio::task::spawn_blocking(move || {
-            // Also when its client has gone: it is read to its end.
+            // Hold the permit until the read ends, even if the client has disconnected.
             let _turn = turn;
             raft.read(read)
         });
-        reading.await.map_err(|error| Status::internal(format!("the read broke off: {error}")))
+        reading.await.map_err(|error| Status::internal(format!("the read failed: {error}")))
     }
 }
+
+//~ SHORT>SHORT_READ_BUDGET turn>permit _turn>_permit

@@ -1,4 +1,4 @@
-//! The Maintenance service.
+//! etcd's Maintenance service.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// How long handing leadership over may take (etcd: as long as an election and a request).
+/// Timeout for a leadership transfer. etcd allows the time of an election plus a request.
 const TRANSFER_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct MaintenanceService {
@@ -34,14 +34,14 @@ pub(super) struct MaintenanceService {
 }
 
 impl MaintenanceService {
-    /// As etcd 3.5.30: everything here takes root, but to list the alarms.
+    /// As in etcd 3.5.30, every method needs the root role, except for listing alarms.
     async fn permit<T>(&self, request: &Request<T>, access: Access<'_>) -> Result<(), Status> {
         let asker = Asker::of(request);
         let checked = self.context.raft.read_as(&asker, |machine, who| machine.permit(who, access));
         checked.await.map_err(|refusal| from_refusal(&refusal))
     }
 
-    /// The hash up to a revision (0: the newest), with the revision that it is of and what is compacted.
+    /// Hashes the store up to `revision`, or up to the current revision for 0.
     async fn hash(&self, revision: i64) -> Result<(u32, HashKvResponse), Status> {
         let read = move |machine: &Machine| {
             let of = if revision > 0 { revision } else { machine.revision() };
@@ -66,7 +66,8 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(alarms::serve(&self.context.raft, &asker, request.into_inner()).await?))
     }
 
-    /// `dbSize` is what counts for the quota, `dbSizeInUse` what would be left of it after a compaction.
+    /// `dbSize` is the size that counts towards the quota. `dbSizeInUse` is the size that would remain after a
+    /// compaction.
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         self.permit(&request, Access::Root).await?;
         let raft = &self.context.raft;
@@ -93,7 +94,8 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Nothing to do: the log's store gives space back by itself. etcd sends no header here, but release `ff069e2` did.
+    /// Does nothing, because the log store reclaims space by itself. etcd sends no header here, but release `ff069e2`
+    /// did.
     async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
         self.permit(&request, Access::Root).await?;
         Ok(Response::new(DefragmentResponse { header: Some(header_now(&self.context.raft)) }))
@@ -140,6 +142,8 @@ impl Maintenance for MaintenanceService {
 
     async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
         self.permit(&request, Access::Root).await?;
-        Err(Status::unimplemented("autoradio is not downgraded by this; see its documentation"))
+        Err(Status::unimplemented("autoradio does not support etcd's downgrade API; see docs/upgrades.md"))
     }
 }
+
+//~ asker>requester TRANSFER_LIMIT>TRANSFER_TIMEOUT long>long_reads answer>response lost>revoked

@@ -1,4 +1,5 @@
-//! An encoded message in parts: what is short is copied together, what is long is shared with whoever has it, too.
+//! An encoded message as a list of buffers. Short fields are copied into one buffer, and long values are shared without
+//! copying.
 
 use std::collections::VecDeque;
 
@@ -8,40 +9,40 @@ use prost::{
     encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len},
 };
 
-/// What is short is put together up to here, where there is much of it: one buffer for all would be copied each time it grows.
+/// The size at which a new buffer is started. A single large buffer would be copied each time it grows.
 const PART_BYTES: usize = 64 << 10;
 
-/// From here on sharing costs less than copying.
+/// From this size on, sharing a value is cheaper than copying it.
 const SHARED_BYTES: usize = 1_024;
 
-/// Bytes in parts, in order.
+/// A sequence of buffers that together form encoded messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MessageBytes {
     closed: VecDeque<Bytes>,
-    /// What is short, since the last long one.
+    /// The short data appended since the last closed buffer.
     open: BytesMut,
 }
 
 impl MessageBytes {
-    /// Adds the message's fields.
+    /// Appends the message's encoded fields.
     pub(super) fn put(&mut self, message: &impl Message) {
-        message.encode(&mut self.open).expect("the buffer grows as it has to");
+        message.encode(&mut self.open).expect("the buffer grows as needed");
     }
 
-    /// Adds the head of a gRPC message (not compressed) of so many bytes, which are to follow.
+    /// Appends the header of an uncompressed gRPC message of `bytes` bytes.
     pub(super) fn put_grpc_head(&mut self, bytes: usize) {
         self.open.put_u8(0);
-        // Answers are cut long before this.
+        // Responses are limited to far less than 4 GiB.
         self.open.put_u32(u32::try_from(bytes).unwrap_or(u32::MAX));
     }
 
-    /// Adds the head of a field with so many bytes, which are to follow.
+    /// Appends the tag and length of a field of `bytes` bytes.
     pub(super) fn put_field_head(&mut self, tag: u32, bytes: usize) {
         encode_key(tag, WireType::LengthDelimited, &mut self.open);
         encode_varint(bytes as u64, &mut self.open);
     }
 
-    /// Adds these bytes.
+    /// Appends `bytes`, copying them only if they are short.
     pub(super) fn put_bytes(&mut self, bytes: &Bytes) {
         if bytes.len() < SHARED_BYTES {
             self.open.extend_from_slice(bytes);
@@ -51,7 +52,7 @@ impl MessageBytes {
         }
     }
 
-    /// Adds all of these.
+    /// Appends the contents of `other`.
     pub(super) fn put_all(&mut self, other: &Self) {
         other.closed.iter().for_each(|part| self.put_bytes(part));
         self.open.extend_from_slice(&other.open);
@@ -67,19 +68,19 @@ impl MessageBytes {
         self.closed.is_empty() && self.open.is_empty()
     }
 
-    /// All bytes.
+    /// The total length in bytes.
     pub(super) fn len(&self) -> usize {
         self.closed.iter().map(Bytes::len).sum::<usize>() + self.open.len()
     }
 
-    /// Begins another part where this one is long.
+    /// Starts a new buffer if the current one has reached [`PART_BYTES`].
     pub(super) fn cut(&mut self) {
         if self.open.len() >= PART_BYTES {
             self.close();
         }
     }
 
-    /// All of it as one gRPC message.
+    /// Prepends the gRPC header, which makes the contents one message.
     pub(super) fn framed(mut self) -> Self {
         let mut framed = Self::default();
         framed.put_grpc_head(self.len());
@@ -96,7 +97,7 @@ impl MessageBytes {
     }
 }
 
-/// What a field with so many bytes takes, its head and all.
+/// The encoded size of a field of `bytes` bytes, including its tag and length.
 pub(super) fn field_len(tag: u32, bytes: usize) -> usize {
     key_len(tag) + encoded_len_varint(bytes as u64) + bytes
 }
@@ -138,3 +139,5 @@ mod tests {
         assert!(MessageBytes::default().is_empty());
     }
 }
+
+//~ cut>close_if_full piece>chunk short_ones_are_put_together_and_long_ones_are_shared>short_values_are_copied_and_long_values_are_shared heads_are_as_long_as_they_say>header_lengths_are_correct

@@ -1,5 +1,5 @@
-//! etcd's well-known names in `/metrics`, as far as they are true here
-//! (<https://etcd.io/docs/v3.5/metrics/>): what dashboards and alerts for etcd look for.
+//! The standard etcd metrics (<https://etcd.io/docs/v3.5/metrics/>) that apply to autoradio, for existing etcd
+//! dashboards and alerts.
 
 use autoradio_machine::{Machine, Revision, hex_id};
 use autoradio_store::{RaftStatus, Role};
@@ -12,7 +12,7 @@ use prometheus_client::{
 use super::limits::{CLUSTER_VERSION, SERVER_VERSION};
 use crate::context::Context;
 
-/// What is read for one scrape.
+/// The values for one scrape.
 #[derive(Debug, Default)]
 struct Picture {
     status: RaftStatus,
@@ -30,7 +30,7 @@ struct Picture {
     watch_streams: usize,
 }
 
-/// etcd's names, of this moment.
+/// A registry with the current values of the etcd metrics.
 #[must_use]
 pub fn registry(context: &Context) -> Registry {
     let mut registry = Registry::default();
@@ -38,7 +38,7 @@ pub fn registry(context: &Context) -> Registry {
     registry
 }
 
-/// Counts leaders as they come, until the node stops.
+/// Counts leader changes until the node stops.
 pub async fn count_leaders(context: Context) {
     let mut status = context.raft.watch_status();
     let mut last = None;
@@ -89,52 +89,59 @@ impl Picture {
             registry.register(name, help, gauge);
         };
         gauge("etcd_server_has_leader", "Whether a leader is known", i64::from(status.leader.is_some()));
-        gauge("etcd_server_is_leader", "Whether this node leads", i64::from(status.role == Role::Leader));
-        gauge("etcd_server_is_learner", "Whether this node learns", i64::from(status.role == Role::Learner));
-        // Gauges in etcd as well, whatever their names say.
+        gauge("etcd_server_is_leader", "Whether this node is the leader", i64::from(status.role == Role::Leader));
+        gauge("etcd_server_is_learner", "Whether this node is a learner", i64::from(status.role == Role::Learner));
+        // These are gauges in etcd too, despite the `_total` suffix.
         let applied = number(status.applied_index);
+        gauge("etcd_server_proposals_committed_total", "Log entries known to be committed", number(committed(status)));
+        gauge("etcd_server_proposals_applied_total", "Log entries applied", applied);
+        gauge("etcd_server_proposals_pending", "Proposals in flight", number(self.pending));
         gauge(
-            "etcd_server_proposals_committed_total",
-            "Entries committed, as far as is known",
-            number(committed(status)),
+            "etcd_mvcc_db_total_size_in_bytes",
+            "Size of the store that counts towards the quota",
+            number(self.db_bytes),
         );
-        gauge("etcd_server_proposals_applied_total", "Entries applied", applied);
-        gauge("etcd_server_proposals_pending", "Proposals under way", number(self.pending));
-        gauge("etcd_mvcc_db_total_size_in_bytes", "What counts for the quota", number(self.db_bytes));
         gauge(
             "etcd_mvcc_db_total_size_in_use_in_bytes",
-            "Of it, what no compaction forgets",
+            "Size of the store that would remain after a compaction",
             number(self.db_live_bytes),
         );
-        gauge("etcd_server_quota_backend_bytes", "The quota", number(self.quota_bytes));
-        gauge("etcd_debugging_mvcc_keys_total", "Keys", count(self.keys));
+        gauge("etcd_server_quota_backend_bytes", "Storage quota in bytes", number(self.quota_bytes));
+        gauge("etcd_debugging_mvcc_keys_total", "Number of keys", count(self.keys));
         gauge("etcd_debugging_mvcc_current_revision", "The store's revision", self.revision);
-        gauge("etcd_debugging_mvcc_compact_revision", "The revision up to which it is compacted", self.compacted);
-        gauge("etcd_debugging_mvcc_watcher_total", "Watches", count(self.watches));
-        gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches", count(self.watch_streams));
-        gauge("etcd_debugging_lease_total", "Leases", count(self.leases));
+        gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction", self.compacted);
+        gauge("etcd_debugging_mvcc_watcher_total", "Number of watches", count(self.watches));
+        gauge("etcd_debugging_mvcc_watch_stream_total", "Number of watch streams", count(self.watch_streams));
+        gauge("etcd_debugging_lease_total", "Number of leases", count(self.leases));
         let mut counter = |name: &str, help: &str, value: u64| {
             let counter = Counter::<u64>::default();
             counter.inc_by(value);
             registry.register(name, help, counter);
         };
-        counter("etcd_server_leader_changes_seen", "Leaders seen, one after the other", self.leaders_seen);
+        counter("etcd_server_leader_changes_seen", "Leader changes seen by this node", self.leaders_seen);
         counter("etcd_server_proposals_failed", "Proposals that failed", self.failed);
         let id = hex_id(status.node_id);
-        label(registry, "etcd_server_id", "This node", "server_id", &id);
-        label(registry, "etcd_server_version", "The version that clients are told", "server_version", SERVER_VERSION);
-        label(registry, "etcd_cluster_version", "That of all members", "cluster_version", CLUSTER_VERSION);
+        label(registry, "etcd_server_id", "This node's id", "server_id", &id);
+        label(registry, "etcd_server_version", "etcd version reported to clients", "server_version", SERVER_VERSION);
+        label(
+            registry,
+            "etcd_cluster_version",
+            "etcd cluster version reported to clients",
+            "cluster_version",
+            CLUSTER_VERSION,
+        );
     }
 }
 
-/// A gauge that is 1, for the sake of its label.
+/// Registers an info-style gauge, whose value is always 1 and whose label carries the data.
 fn label(registry: &mut Registry, name: &str, help: &str, label: &'static str, value: &str) {
     let family = Family::<Vec<(&'static str, String)>, Gauge>::default();
     family.get_or_create(&vec![(label, value.to_owned())]).set(1);
     registry.register(name, help, family);
 }
 
-/// The last entry that is known to be committed: on the leader what a majority holds, elsewhere what was applied.
+/// The highest index known to be committed. The leader uses the index that a majority holds; other nodes use their
+/// applied index.
 fn committed(status: &RaftStatus) -> u64 {
     let held = |id: &u64| {
         if *id == status.node_id { status.last_log_index } else { status.matched.get(id).copied().unwrap_or(0) }
@@ -144,7 +151,7 @@ fn committed(status: &RaftStatus) -> u64 {
     }
     let mut indices: Vec<u64> = status.voters.iter().map(held).collect();
     indices.sort_unstable();
-    // So many voters hold at least this one that they are a majority.
+    // The lower median is the highest index that a majority holds.
     indices[(indices.len() - 1) / 2].max(status.applied_index)
 }
 
@@ -172,7 +179,7 @@ mod tests {
             voters: vec![1, 2, 3],
             ..RaftStatus::default()
         };
-        assert_eq!(committed(&status), 3, "nobody else is known to hold anything");
+        assert_eq!(committed(&status), 3, "no follower's index is known");
         status.matched = [(2, 7), (3, 5)].into();
         assert_eq!(committed(&status), 7);
         status.voters = vec![1, 2, 3, 4];
@@ -200,3 +207,5 @@ mod tests {
         }
     }
 }
+
+//~ Picture>Sample picture>sample held>last_index what_a_majority_holds_is_committed>majority_index_is_committed names_are_etcds>metric_names_match_etcd

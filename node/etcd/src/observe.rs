@@ -1,4 +1,5 @@
-//! Who observes an election: follows the leader's key through history, then the key that was first when it went.
+//! Observes an election. It follows the leader's key through the history, and moves to the next key in the queue when
+//! that one is deleted.
 
 use std::convert::Infallible;
 
@@ -25,20 +26,20 @@ pub(super) struct Observer {
     out: mpsc::Sender<Result<LeaderResponse, Status>>,
     /// The leader's key.
     leader: Option<Bytes>,
-    /// The first revision that it has not seen.
+    /// The first revision that has not been processed.
     next: Revision,
 }
 
 impl Observer {
     pub(super) fn new(queues: Queues, name: Bytes, out: mpsc::Sender<Result<LeaderResponse, Status>>) -> Self {
-        // It is kept for as long as somebody observes, and came as a piece of a message.
+        // Copy the name, so that a long-lived observer does not retain the whole request message.
         let name = Bytes::copy_from_slice(&name);
         Self { queues, prefix: prefix(&name), name, out, leader: None, next: 0 }
     }
 
-    /// Observes until something ends it, and says what.
+    /// Observes until an error occurs, and returns it.
     pub(super) async fn run(mut self) -> Status {
-        // Before the state is read: nothing after it is missed.
+        // Subscribe before reading the state, so that no later event is missed.
         let mut ear = self.queues.context.watch_hub.listen(None);
         ear.listen(0, &self.prefix, &prefix_end(&self.name));
         match self.observe(&ear).await {
@@ -53,20 +54,20 @@ impl Observer {
         loop {
             ear.rung().await;
             let Some(from) = ear.take().from() else { continue };
-            // What was before concerned another election.
+            // Earlier revisions did not affect this election.
             self.next = self.next.max(from);
             let through = self.queues.context.raft.read(Machine::revision);
             self.follow(through).await?;
         }
     }
 
-    /// Sees all up to a revision, a window of history at a time.
+    /// Processes the history up to `through`, one window at a time.
     async fn follow(&mut self, through: Revision) -> Result<(), Status> {
         while self.next <= through {
             let window = through.min(self.next.saturating_add(HISTORY_WINDOW - 1));
             match self.step(window).await? {
                 Ok(()) => tokio::task::yield_now().await,
-                // What happened is forgotten: goes on with what is.
+                // The history has been compacted, so continue from the current state.
                 Err(Refusal::Compacted { .. }) => self.look_now().await?,
                 Err(other) => return Err(from_refusal(&other)),
             }
@@ -74,7 +75,7 @@ impl Observer {
         Ok(())
     }
 
-    /// Sees what there is up to a revision, or a change of the lead before it.
+    /// Processes the events up to `through`, but stops early if the leader changes.
     async fn step(&mut self, through: Revision) -> Result<Result<(), Refusal>, Status> {
         let (key, end) = match &self.leader {
             Some(key) => (key.clone(), Bytes::new()),
@@ -89,7 +90,7 @@ impl Observer {
             let revision = event.kv.mod_revision;
             match (event.kind, self.leader.is_some()) {
                 (EventKind::Put, true) => self.tell(event.kv, revision).await?,
-                // The first to come leads; its key is followed from here on.
+                // The first candidate becomes the leader. Follow its key from here on.
                 (EventKind::Put, false) => return self.tell(event.kv, revision).await.map(Ok),
                 (EventKind::Delete, true) => {
                     self.leader = None;
@@ -110,7 +111,7 @@ impl Observer {
         Ok(Ok(()))
     }
 
-    /// Goes on with the leader of this moment.
+    /// Restarts from the current leader.
     async fn look_now(&mut self) -> Result<(), Status> {
         let (first, revision) = self.queues.first(&self.name, 0).map_err(|refusal| from_refusal(&refusal))?;
         self.leader = None;
@@ -121,13 +122,16 @@ impl Observer {
         }
     }
 
-    /// Sends a leader as of a revision, all before which was seen, and follows its key.
+    /// Sends the leader as of `revision`, and follows its key from the next revision on.
     async fn tell(&mut self, kv: KeyValue, revision: Revision) -> Result<(), Status> {
         self.leader = Some(kv.key.clone());
         self.next = revision + 1;
         let header = Some(header(&self.queues.context.raft, revision));
         let answer = LeaderResponse { header, kv: Some(responses::pair(kv)) };
-        // Waits for as long as the client reads nothing; meanwhile the hub's news run over, and history is read.
-        self.out.send(Ok(answer)).await.map_err(|_| Status::cancelled("the client has gone"))
+        // This blocks while the client does not read. The subscriber's queue then overflows, and the history is read
+        // later.
+        self.out.send(Ok(answer)).await.map_err(|_| Status::cancelled("the client disconnected"))
     }
 }
+
+//~ ear>subscriber look_now>resync tell>send_leader answer>response

@@ -1,5 +1,5 @@
-//! Whether somebody may still do what a call that stays open began with. Users, roles and passwords change under it: who was
-//! deleted, or logged out everywhere, is told nothing more.
+//! Rechecks the permissions of long-lived calls when users, roles or passwords change.
+//! A caller that was deleted or logged out receives no further data.
 
 use std::{
     pin::Pin,
@@ -17,12 +17,12 @@ use tonic::Status;
 
 use super::watch_hub::AuthState;
 
-/// Who began an open call, and whether users or roles have changed since that was looked at.
+/// The caller of a long-lived call, and a subscription to changes of users and roles.
 pub(super) struct OpenCall {
     raft: RaftHandle,
     asker: Asker,
     auth: watch::Receiver<AuthState>,
-    /// Its token does not end for want of use while the call is open.
+    /// Keeps the caller's token from expiring while the call is open.
     _held: Option<HeldToken>,
 }
 
@@ -35,7 +35,7 @@ impl OpenCall {
         &self.asker
     }
 
-    /// Whether something changed since this was last asked, or since [`OpenCall::changed`] returned.
+    /// Whether users or roles changed since the last call to this method or to [`OpenCall::changed`].
     pub(super) fn has_changed(&mut self) -> bool {
         let has_changed = self.auth.has_changed().unwrap_or(false);
         self.auth.mark_unchanged();
@@ -45,20 +45,20 @@ impl OpenCall {
     /// Waits until users or roles change.
     pub(super) async fn changed(&mut self) {
         if self.auth.changed().await.is_err() {
-            // Who tells of it outlives all calls, which end with the node.
+            // The sender is dropped only when the node stops, which also ends this call.
             std::future::pending::<()>().await;
         }
     }
 
-    /// Reads what this node has, if the caller may by what is true in the same moment.
+    /// Runs `read` on the local state with the caller's identity, which is resolved from the same state.
     pub(super) fn read<R>(&self, read: impl FnOnce(&Machine, &Who) -> Result<R, Refusal>) -> Result<R, Refusal> {
         self.raft.read(|machine| read(machine, &machine.identify(&self.asker.credentials)?))
     }
 
-    /// Waits until the caller may not do something any more, and says why.
+    /// Waits until `check` rejects the caller, and returns the rejection.
     pub(super) async fn lost(mut self, may: impl Fn(&Machine, &Who) -> Result<(), Refusal>) -> Refusal {
         loop {
-            // Also at first: it may have changed since the call was let in.
+            // Check before the first wait too, because permissions may have changed since the call was admitted.
             if let Err(refusal) = self.read(&may) {
                 return refusal;
             }
@@ -67,7 +67,7 @@ impl OpenCall {
     }
 }
 
-/// A stream of answers that ends, with the reason, when the caller may not have more of them.
+/// A response stream that ends with an error when the caller's permission is revoked.
 pub(super) struct While<S> {
     answers: S,
     lost: Option<Pin<Box<dyn Future<Output = Status> + Send>>>,
@@ -91,3 +91,5 @@ impl<T, S: Stream<Item = Result<T, Status>> + Unpin> Stream for While<S> {
         Pin::new(&mut self.answers).poll_next(cx)
     }
 }
+
+//~ asker>requester _held>_token_guard While>RevocableStream answers>responses lost>revoked may>check why>status

@@ -1,5 +1,5 @@
-//! Clients that ask for a leader (etcd's `WithRequireLeader`, the metadata `hasleader`) are told at once when there is
-//! none, instead of waiting, and may try another node.
+//! Implements etcd's `WithRequireLeader` (the metadata key `hasleader`). Such a request fails at once when there is no
+//! leader, so that the client can try another node.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use tonic::{Request, Status, metadata::MetadataMap, service::Interceptor};
 
 const KEY: &str = "hasleader";
 
-/// How long a stream bears that there is no leader: as etcd, three election timeouts of a second.
+/// How long a stream tolerates having no leader. As in etcd, this is three election timeouts of one second.
 const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
-/// Whether a client asks for a leader.
+/// Whether the request requires a leader.
 pub(super) fn wanted(metadata: &MetadataMap) -> bool {
     metadata.get(KEY).is_some_and(|value| value.as_bytes() == b"true")
 }
@@ -22,7 +22,7 @@ pub(super) fn no_leader() -> Status {
     Status::unavailable("etcdserver: no leader")
 }
 
-/// Refuses calls that ask for a leader while there is none.
+/// Rejects requests that require a leader while there is none.
 #[derive(Clone)]
 pub(super) struct RequireLeader {
     pub(super) raft: RaftHandle,
@@ -35,7 +35,7 @@ impl Interceptor for RequireLeader {
     }
 }
 
-/// Waits until there was no leader for [`LEADERLESS_MAX`], or the consensus has stopped.
+/// Waits until there has been no leader for [`LEADERLESS_MAX`], or Raft has stopped.
 pub(super) async fn lost(raft: &RaftHandle) {
     let mut leaders = raft.watch_leader();
     loop {
@@ -48,3 +48,5 @@ pub(super) async fn lost(raft: &RaftHandle) {
         }
     }
 }
+
+//~ wanted>is_required led>has_leader

@@ -1,7 +1,7 @@
-//! Room for answers that clients have not taken yet.
+//! A memory budget for responses that clients have not read yet.
 //!
-//! Who asks and reads nothing would keep here whatever he asked for: a megabyte for each of a thousand requests on one connection.
-//! So what is not small has its place here from before it is made until it is sent.
+//! A client that never reads could otherwise hold a megabyte for each of a thousand requests on one connection.
+//! So every large response holds a reservation from before it is built until it is sent.
 
 use std::sync::Arc;
 
@@ -19,24 +19,24 @@ use super::{
 };
 
 const KIB: usize = 1 << 10;
-/// What a pair takes besides its key and its value.
+/// The overhead of a key-value pair beyond its key and value.
 const PAIR_BYTES: usize = 128;
 
-/// The room of a node. Clones are one.
+/// A node's memory budget for responses. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct Shelf {
     free_kib: Arc<Semaphore>,
 }
 
-/// There is no room now.
+/// The budget has too little memory left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Full;
 
-/// An answer's place.
+/// Memory reserved for one response. Dropping it returns the memory to the budget.
 #[derive(Debug)]
 pub(super) struct Place(OwnedSemaphorePermit);
 
-/// What an answer takes; one that is larger than half of all room has that, so that there are two of the largest.
+/// The KiB to reserve for a response. It is capped at half of the budget, so that two responses of any size fit.
 fn kib(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(KIB)).unwrap_or(u32::MAX).min(SHELF_KIB / 2)
 }
@@ -48,7 +48,7 @@ impl Default for Shelf {
 }
 
 impl Shelf {
-    /// A place for an answer that is there; small ones need none.
+    /// Reserves memory for an existing response without waiting. A small response needs no reservation.
     pub(super) fn try_take(&self, bytes: usize) -> Result<Option<Place>, Full> {
         if bytes <= SMALL_ANSWER_BYTES {
             return Ok(None);
@@ -56,7 +56,7 @@ impl Shelf {
         self.free_kib.clone().try_acquire_many_owned(kib(bytes)).map(|place| Some(Place(place))).map_err(|_| Full)
     }
 
-    /// A place for an answer that is to be made, of so many bytes at most.
+    /// Waits to reserve memory for a response of up to `bytes` that has not been built yet.
     pub(super) async fn take(&self, bytes: usize) -> Result<Place, Status> {
         match timeout(SHELF_WAIT, self.free_kib.clone().acquire_many_owned(kib(bytes))).await {
             Ok(Ok(place)) => Ok(Place(place)),
@@ -66,13 +66,13 @@ impl Shelf {
 }
 
 impl Place {
-    /// The same for an answer that has fewer bytes than was thought.
+    /// Shrinks the reservation to the response's actual size.
     pub(super) fn fit(&mut self, bytes: usize) {
         let needed = usize::try_from(kib(bytes)).unwrap_or(usize::MAX);
         drop(self.0.split(self.0.num_permits().saturating_sub(needed)));
     }
 
-    /// For the answer's extensions: it is given back when the client has taken the answer.
+    /// Converts the reservation into a response extension, which is dropped once the client has read the response.
     pub(super) fn until_taken(self) -> UntilTaken {
         UntilTaken::new(self)
     }
@@ -82,12 +82,12 @@ fn of_pairs<'a>(pairs: impl IntoIterator<Item = &'a KeyValue>) -> usize {
     pairs.into_iter().map(|kv| PAIR_BYTES + kv.key.len() + kv.value.len()).sum()
 }
 
-/// What a range's answer keeps in memory.
+/// The memory that a range response retains.
 pub(super) fn of_range(found: &RangeResponse) -> usize {
     of_pairs(&found.kvs)
 }
 
-/// What an answer of the machine's keeps in memory.
+/// The memory that a state machine response retains.
 pub(super) fn of_answer(answer: &Response) -> usize {
     match answer {
         Response::Put { prev_kv } => of_pairs(prev_kv),
@@ -102,7 +102,7 @@ pub(super) fn of_answer(answer: &Response) -> usize {
 mod tests {
     use super::*;
 
-    /// A thousand requests on one connection, each for a megabyte that nobody read, took gigabytes.
+    /// Otherwise a thousand unread one-megabyte responses on one connection would take gigabytes.
     #[tokio::test]
     async fn answers_that_nobody_takes_are_bounded_together() {
         let (shelf, all) = (Shelf::default(), usize::try_from(SHELF_KIB).unwrap() * KIB);
@@ -110,10 +110,12 @@ mod tests {
         let untaken: Vec<_> = (0..all >> 20).map(|_| shelf.try_take(1 << 20).expect("there is room")).collect();
         assert!(shelf.try_take(1 << 20).is_err() && shelf.try_take(SMALL_ANSWER_BYTES).is_ok());
         drop(untaken);
-        // However large: two at a time, and others as soon as it is known that they are not.
+        // Two responses of any size fit. Others fit again once a reservation shrinks.
         let (mut one, _two) = (shelf.take(usize::MAX).await.unwrap(), shelf.take(all).await.unwrap());
         assert!(shelf.try_take(1 << 20).is_err());
         one.fit(10_000);
         assert!(shelf.try_take(1 << 20).is_ok());
     }
 }
+
+//~ Shelf>ResponseBudget shelf>budget Full>BudgetExhausted Place>Reservation place>permit try_take>try_reserve take>reserve fit>shrink_to until_taken>into_extension of_pairs>pairs_bytes of_range>range_bytes of_answer>response_bytes answer>response untaken>unread answers_that_nobody_takes_are_bounded_together>unread_responses_share_one_budget

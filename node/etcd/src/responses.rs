@@ -1,4 +1,4 @@
-//! The machine's answers as etcd's.
+//! Converts state machine responses into etcd responses.
 
 use autoradio_machine::{KeyValue, Member, RangeResponse, Response, Revision};
 use autoradio_proto::etcd::{
@@ -7,7 +7,6 @@ use autoradio_proto::etcd::{
 };
 use tonic::Status;
 
-/// One pair.
 pub(super) fn pair(kv: KeyValue) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
         key: kv.key,
@@ -19,13 +18,11 @@ pub(super) fn pair(kv: KeyValue) -> mvccpb::KeyValue {
     }
 }
 
-/// A range's answer.
 pub(super) fn range(header: ResponseHeader, found: RangeResponse) -> pb::RangeResponse {
     let kvs = found.kvs.into_iter().map(pair).collect();
     pb::RangeResponse { header: Some(header), kvs, more: found.more, count: found.count }
 }
 
-/// A put's answer.
 pub(super) fn put(header: ResponseHeader, response: Response) -> Result<pb::PutResponse, Status> {
     match response {
         Response::Put { prev_kv } => Ok(pb::PutResponse { header: Some(header), prev_kv: prev_kv.map(pair) }),
@@ -33,7 +30,6 @@ pub(super) fn put(header: ResponseHeader, response: Response) -> Result<pb::PutR
     }
 }
 
-/// A delete's answer.
 pub(super) fn delete(header: ResponseHeader, response: Response) -> Result<pb::DeleteRangeResponse, Status> {
     match response {
         Response::Delete { deleted, prev_kvs } => {
@@ -44,7 +40,7 @@ pub(super) fn delete(header: ResponseHeader, response: Response) -> Result<pb::D
     }
 }
 
-/// A transaction's answer. Inner headers hold the revision alone, as etcd's do.
+/// As in etcd, the headers of nested responses contain only the revision.
 pub(super) fn txn(header: ResponseHeader, response: Response) -> Result<pb::TxnResponse, Status> {
     let revision = header.revision;
     match response {
@@ -69,11 +65,12 @@ fn one_op(revision: Revision, response: Response) -> Result<pb::ResponseOp, Stat
     Ok(pb::ResponseOp { response: Some(response) })
 }
 
-/// A member. A learner is one that the administrator made so: those that wait for their automatic promotion are not.
+/// `is_learner` is set only for learners that the administrator added as such, not for those that await automatic
+/// promotion.
 pub(super) fn member(member: &Member) -> pb::Member {
     pb::Member {
         id: member.id,
-        // An empty name means to clients that it has not started.
+        // Clients take an empty name to mean that the member has not started.
         name: if member.started() { member.name.clone() } else { String::new() },
         peer_ur_ls: member.peer_urls.clone(),
         client_ur_ls: member.client_urls.clone(),
@@ -81,7 +78,9 @@ pub(super) fn member(member: &Member) -> pb::Member {
     }
 }
 
-/// The answer does not go with the command: a fault of ours.
+/// The error for a response that does not match its command, which is a bug.
 pub(super) fn misfit(response: &Response) -> Status {
-    Status::internal(format!("the command was answered with {response:?}"))
+    Status::internal(format!("unexpected response to the command: {response:?}"))
 }
+
+//~ misfit>unexpected_response

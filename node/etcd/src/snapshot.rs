@@ -17,7 +17,7 @@ use crate::{
     context::Context,
 };
 
-/// Those that are being sent. Clones are one.
+/// Limits the number of concurrent snapshot downloads. Clones share the permits.
 #[derive(Clone)]
 pub(super) struct Snapshots {
     places: Arc<Semaphore>,
@@ -30,7 +30,7 @@ impl Default for Snapshots {
 }
 
 impl Snapshots {
-    /// The state of this moment, in pieces. etcd 3.5 sends neither header nor version, but release `ff069e2` did.
+    /// Streams the current state in chunks. etcd 3.5 sends neither header nor version, but release `ff069e2` did.
     pub(super) async fn stream(
         &self,
         context: &Context,
@@ -46,3 +46,5 @@ impl Snapshots {
         backup::stream(context, place, to).await
     }
 }
+
+//~ places>permits place>permit to>to_message

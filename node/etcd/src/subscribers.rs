@@ -1,8 +1,8 @@
-//! Who is told of what changed: those who listen to one of its keys, and nobody else.
+//! Notifies the subscribers whose key ranges contain a changed key, and no others.
 //!
-//! All at once would keep the processors busy for milliseconds before the first connection is written to, and clients that
-//! could have begun to read wait. So they are told by turns, those of one connection one after the other (what they have to
-//! say goes out together), and some at a time, between which others have their turn.
+//! Waking all of them at once would keep the CPUs busy for milliseconds before the first response is written.
+//! So they are woken in small groups, with a yield between groups. Subscribers on the same connection are adjacent, so
+//! that their responses are written together.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -24,22 +24,22 @@ use super::{
     watched_keys::Index,
 };
 
-/// Ears that are told at a time: some hundred microseconds' work, so that the consensus, which has to tell the other nodes of
-/// what they are told here, never waits long for its turn.
+/// Subscribers woken between two yields. That takes a few hundred microseconds, so Raft is never delayed for long in
+/// replicating the same changes.
 const AT_A_TIME: usize = 16;
 
-/// The connection and a number: the order in which ears are told.
+/// A subscriber's connection and serial number. Subscribers are woken in this order.
 type Place = (Option<SocketAddr>, u64);
 
-/// The ears of a node.
+/// All subscribers of a node.
 #[derive(Debug, Default)]
 pub(super) struct Subscribers {
     hung: Mutex<Hung>,
-    /// How many there are: asked where nobody may wait for the lock.
+    /// The number of subscribers, for callers that must not wait for the lock.
     count: AtomicUsize,
-    /// All up to here was told to whom it concerns.
+    /// All notices up to this revision have been queued.
     through: AtomicI64,
-    /// What was told and not taken, of all ears: a notice for each range that it is for.
+    /// The number of queued notices across all subscribers, counted once per matching range.
     untaken: AtomicUsize,
 }
 
@@ -50,7 +50,7 @@ struct Hung {
     next: u64,
 }
 
-/// What an ear was told, and has not taken yet.
+/// A subscriber's queue of notices, and the signal that wakes it.
 #[derive(Debug, Default)]
 struct Drum {
     rung: Notify,
@@ -61,39 +61,39 @@ struct Drum {
 struct Heard {
     notices: VecDeque<Notice>,
     missed: Option<Revision>,
-    /// Nobody listens any more.
+    /// Whether the subscriber has been dropped.
     is_gone: bool,
 }
 
-/// Who is to be told, and of what.
+/// The mailboxes to notify, each with its notices.
 type Due = Vec<(Arc<Drum>, Vec<Notice>)>;
 
-/// News for some of what an ear listens to.
+/// A batch that affects some of a subscriber's ranges.
 #[derive(Clone, Debug)]
 pub(super) struct Notice {
     pub(super) batch: Arc<Batch>,
-    /// By the numbers that it listens with.
+    /// The ids of the affected ranges.
     pub(super) ids: BTreeSet<i64>,
 }
 
-/// What an ear has heard since it was asked last.
+/// The notices that a subscriber has received since it last took them.
 #[derive(Debug, Default)]
 pub(super) struct News {
     pub(super) notices: VecDeque<Notice>,
-    /// From this revision on, after the notices, there is more that has to be read from the store's history.
+    /// If set, notices were dropped, and the history must be read from this revision after `notices` are handled.
     pub(super) missed: Option<Revision>,
-    /// What is not in the notices concerned nothing that it listens to, up to here.
+    /// Up to this revision, no other change affected the subscriber's ranges.
     pub(super) through: Revision,
 }
 
 impl News {
-    /// The first revision that may concern it.
+    /// The first revision that may affect the subscriber.
     pub(super) fn from(&self) -> Option<Revision> {
         self.notices.front().map(|notice| notice.batch.from).or(self.missed)
     }
 }
 
-/// Listens to ranges of keys, until it is dropped.
+/// A subscription to key ranges. Dropping it unsubscribes.
 #[derive(Debug)]
 pub(super) struct Subscriber {
     ears: Arc<Subscribers>,
@@ -102,10 +102,10 @@ pub(super) struct Subscriber {
     ranges: BTreeMap<i64, (Bytes, Bytes)>,
 }
 
-const UNPOISONED: &str = "nothing panics while it holds the ears";
+const UNPOISONED: &str = "the subscriber lock is not poisoned";
 
 impl Subscribers {
-    /// An ear for somebody of this connection, which hears nothing yet.
+    /// Registers a subscriber on `connection`, with no ranges yet.
     pub(super) fn hang(self: &Arc<Self>, connection: Option<SocketAddr>) -> Subscriber {
         let drum = Arc::<Drum>::default();
         let mut hung = self.hung();
@@ -116,18 +116,18 @@ impl Subscribers {
         Subscriber { ears: self.clone(), place, drum, ranges: BTreeMap::new() }
     }
 
-    /// Whether somebody listens.
+    /// Whether there are any subscribers.
     pub(super) fn any(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 0
     }
 
-    /// That something may have happened since it was told last.
+    /// A batch that makes every subscriber read the history after the last notified revision.
     pub(super) fn look(&self) -> Arc<Batch> {
         let through = self.through.load(Ordering::Acquire);
         Batch::without_events(None, through + 1, through)
     }
 
-    /// Tells of what happened, the oldest first, to whom it concerns.
+    /// Notifies the affected subscribers of `batches`, which must be ordered oldest first.
     pub(super) async fn tell(&self, batches: Vec<Arc<Batch>>) {
         let mut untold = &batches[..];
         while !untold.is_empty() {
@@ -139,15 +139,15 @@ impl Subscribers {
                 tokio::task::yield_now().await;
             }
             if let [.., last] = &untold[..untold.len() - rest.len()] {
-                // Who finds this has found all that was told before.
+                // A subscriber that reads this revision also sees all the notices queued before it.
                 self.through.fetch_max(last.through, Ordering::Release);
             }
             untold = rest;
         }
     }
 
-    /// Whom the first of these concern, in their order, and those that are left: where many listen to what changes all the time,
-    /// others have their turn between them.
+    /// Builds the notices for the first batches, in wake-up order, and returns the remaining batches.
+    /// Stopping early lets other tasks run when many subscribers watch keys that change often.
     fn due<'a>(&self, mut batches: &'a [Arc<Batch>]) -> (Due, &'a [Arc<Batch>]) {
         let hung = self.hung();
         let mut due: BTreeMap<Place, Vec<Notice>> = BTreeMap::new();
@@ -182,7 +182,7 @@ impl Subscribers {
     }
 }
 
-/// Each key once.
+/// Sorts and deduplicates the keys.
 fn sorted(keys: &[Bytes]) -> Vec<&[u8]> {
     let mut keys: Vec<&[u8]> = keys.iter().map(|key| &key[..]).collect();
     keys.sort_unstable();
@@ -191,7 +191,7 @@ fn sorted(keys: &[Bytes]) -> Vec<&[u8]> {
 }
 
 impl Drum {
-    /// `untaken` counts what all ears have not taken.
+    /// Queues `notices` and wakes the subscriber. `queued` counts the notices of all subscribers.
     fn tell(&self, notices: &[Notice], untaken: &AtomicUsize) {
         let mut heard = self.heard.lock().expect(UNPOISONED);
         if heard.is_gone {
@@ -211,7 +211,7 @@ impl Drum {
         self.rung.notify_one();
     }
 
-    /// Takes what was told.
+    /// Empties the mailbox and returns its contents.
     fn take(&self, untaken: &AtomicUsize, is_gone: bool) -> Heard {
         let left = Heard { is_gone, ..Heard::default() };
         let heard = std::mem::replace(&mut *self.heard.lock().expect(UNPOISONED), left);
@@ -221,28 +221,28 @@ impl Drum {
 }
 
 impl Subscriber {
-    /// Listens to a range, too, under a number of its own. What was told before has to be read from the store.
+    /// Adds a range under `id`. The caller must read earlier changes from the store.
     pub(super) fn listen(&mut self, id: i64, key: &Bytes, end: &Bytes) {
         self.ignore(id);
         self.ranges.insert(id, (key.clone(), end.clone()));
         self.ears.hung().index.add(key, end, (self.place, id));
     }
 
-    /// Listens to a range no more.
+    /// Removes the range with this `id`.
     pub(super) fn ignore(&mut self, id: i64) {
         if let Some((key, end)) = self.ranges.remove(&id) {
             self.ears.hung().index.remove(&key, &end, (self.place, id));
         }
     }
 
-    /// Waits until there is news; returns at once where some came after it had returned last.
+    /// Waits for new notices. Returns at once if any arrived since the last call returned.
     pub(super) async fn rung(&self) {
         self.drum.rung.notified().await;
     }
 
-    /// Takes what there is.
+    /// Takes all queued notices.
     pub(super) fn take(&self) -> News {
-        // Before it is looked what was told.
+        // Read the revision before the notices, so that it never covers a notice that is not taken.
         let through = self.ears.through.load(Ordering::Acquire);
         let Heard { notices, missed, .. } = self.drum.take(&self.ears.untaken, false);
         News { notices, missed, through }
@@ -263,3 +263,5 @@ impl Drop for Subscriber {
 
 #[cfg(test)]
 mod tests;
+
+//~ AT_A_TIME>WAKEUPS_PER_YIELD Place>SubscriberKey place>subscriber_key Hung>Registry hung>registry untaken>queued Drum>Mailbox drum>mailbox rung#0>wakeup rung#2>notified Heard>MailboxState heard>state is_gone>is_closed Due>Deliveries due>deliveries News>Updates ears>subscribers hang>register look>resync_batch tell>notify untold>remaining some>group listen>add_range ignore>remove_range from#0>first_revision left>emptied

@@ -1,8 +1,8 @@
-//! Queues of keys, as etcd's locks and elections are: each contender has the key `NAME/LEASE` (its lease in hex), and
-//! the one that was created first is the owner (etcd's `client/v3/concurrency`;
-//! <https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>).
+//! The queues of keys behind locks and elections, as in etcd's `client/v3/concurrency`
+//! (<https://etcd.io/docs/v3.5/dev-guide/api_concurrency_reference_v3/>).
+//! Each contender has the key `NAME/LEASE`, with the lease id in hex. The oldest key is the owner.
 //!
-//! Each wait is a task of the node's. It hears from the hub when something happens to the key before its own, or to its own.
+//! Each waiting contender is a task, which subscribes to its own key and to the key ahead of it.
 
 use std::sync::Arc;
 
@@ -24,50 +24,50 @@ use super::{
 };
 use crate::context::Context;
 
-/// Who wants to own a name.
+/// A request to acquire a lock or win an election.
 #[derive(Debug)]
 pub(super) struct Contender {
     pub(super) asker: Asker,
     pub(super) name: Bytes,
-    /// 0 for one of its own.
+    /// 0 to have a new lease granted.
     pub(super) lease: LeaseId,
-    /// What the key is to hold; `None` for nothing, and a key that is there already stays as it is.
+    /// The value for the key. With `None`, a new key is empty and an existing key is left unchanged.
     pub(super) value: Option<Bytes>,
-    /// What is said when the key went away while it waited.
+    /// The error to return if the key is deleted during the wait.
     pub(super) lost: EtcdError,
 }
 
-/// A contender's place in the queue.
+/// A contender's entry in the queue.
 #[derive(Clone, Debug)]
 pub(super) struct Place {
     pub(super) key: Bytes,
     pub(super) lease: LeaseId,
-    /// The key's create revision: the order of the queue.
+    /// The key's create revision, which orders the queue.
     pub(super) created: Revision,
-    /// The revision at which the place was taken.
+    /// The revision at which this request entered the queue.
     pub(super) entered: Revision,
 }
 
-/// A place that has become the first.
+/// An entry that has reached the front of its queue.
 #[derive(Debug)]
 pub(super) struct Turn {
     pub(super) place: Place,
-    /// A revision at which it was the first.
+    /// A revision at which the entry was first.
     pub(super) revision: Revision,
 }
 
-/// What who waits listens to: its own key, and the one before it.
+/// The subscription ids for a contender's own key and the key ahead of it.
 const OWN: i64 = 0;
 const BEFORE: i64 = 1;
 
-/// How a place stands.
+/// An entry's position in its queue.
 enum Standing {
     First,
     Behind(Bytes),
     Lost,
 }
 
-/// The queues, and their waits on this node. Cheap to clone.
+/// Operates on the queues, and limits the number of waiting calls on this node. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Queues {
     pub(super) context: Context,
@@ -79,14 +79,14 @@ impl Queues {
         Self { context, waits: Arc::new(Semaphore::new(QUEUE_WAITS_MAX)) }
     }
 
-    /// Enters the queue and waits until the contender is the first. When the call is dropped, the key goes.
+    /// Enters the queue and waits until the contender is first. If the call is cancelled, the key is deleted.
     pub(super) async fn own(&self, contender: Contender) -> Result<Turn, Status> {
         let permit = self.waits.clone().try_acquire_owned().map_err(|_| Status::from(EtcdError::TooManyRequests))?;
         let (answer, answered) = oneshot::channel();
         let (queues, stop) = (self.clone(), self.context.stop.clone());
         self.context.tasks.spawn(async move {
             let _permit = permit;
-            // When the node stops the key stays: the client may go on waiting in its place by way of another node.
+            // Keep the key when the node stops, so that the client can resume waiting through another node.
             tokio::select! {
                 () = queues.contend(contender, answer) => {}
                 () = stop.cancelled() => {}
@@ -96,13 +96,13 @@ impl Queues {
     }
 
     async fn contend(&self, mut contender: Contender, mut answer: oneshot::Sender<Result<Turn, Status>>) {
-        // It may wait for days, and its words are pieces of the message that they came in.
+        // Copy the name, so that a wait of days does not retain the whole request message.
         contender.name = Bytes::copy_from_slice(&contender.name);
         let value = contender.value.take();
         let place = match self.enter(&contender, value).await {
             Ok(place) => place,
             Err(status) => {
-                // Who has gone is told nothing.
+                // The client may have disconnected.
                 let _told = answer.send(Err(status));
                 return;
             }
@@ -114,25 +114,25 @@ impl Queues {
             machine.permit(who, Access::Write(&place.key, b""))
         });
         let turn = tokio::select! {
-            // First: who may not have it any more does not get it, though it were his turn.
+            // Check permissions first, so that a revoked caller does not acquire the lock even if it is next.
             biased;
             refusal = lost => Err(Status::new(Code::Unknown, refusal.to_string())),
             turn = self.wait(&contender, &place) => turn,
-            () = answer.closed() => Err(Status::cancelled("the client has gone")),
+            () = answer.closed() => Err(Status::cancelled("the client disconnected")),
         };
         let first = turn.is_ok();
         if !first {
             self.leave(&place).await;
         }
-        // A key on the client's own lease stays when it has become the first: the client may have asked again already,
-        // and own it.
+        // If the client has disconnected, keep a winning key that is on the client's own lease. The client may already
+        // have retried and acquired it.
         if answer.send(turn).is_err() && first && contender.lease == 0 {
             self.leave(&place).await;
         }
     }
 
     async fn enter(&self, contender: &Contender, wanted: Option<Bytes>) -> Result<Place, Status> {
-        // etcd's contenders look at the whole queue in the transaction that enters it.
+        // etcd's contenders read the whole queue when they enter it, so require the same permission.
         self.permit_look(&contender.asker, &contender.name).await?;
         let lease = self.lease(&contender.asker, contender.lease).await?;
         let key = key(&contender.name, lease);
@@ -167,7 +167,7 @@ impl Queues {
             match standing {
                 Standing::Lost => return Err(contender.lost.into()),
                 Standing::First if waited => {
-                    // The key may be gone by now where this node has not heard of it yet.
+                    // The key may have been deleted by an entry that this node has not applied yet.
                     self.context.raft.barrier().await.map_err(|error| from_raft(&error))?;
                     return match self.standing(&contender.name, place)? {
                         (Standing::First, revision) => Ok(Turn { place: place.clone(), revision }),
@@ -180,7 +180,7 @@ impl Queues {
                     if heard.as_ref() != Some(&before) {
                         ear.listen(BEFORE, &before, &Bytes::new());
                         heard = Some(before);
-                        // It may have gone before it was listened to.
+                        // Check again, because that key may have been deleted before the subscription began.
                         continue;
                     }
                 }
@@ -190,7 +190,7 @@ impl Queues {
         }
     }
 
-    /// How a place stands here, and at which revision.
+    /// The entry's position in the local state, and that state's revision.
     fn standing(&self, name: &[u8], place: &Place) -> Result<(Standing, Revision), Status> {
         let own = RangeRequest { key: place.key.clone(), ..RangeRequest::default() };
         let before = RangeRequest {
@@ -201,7 +201,7 @@ impl Queues {
         };
         let read = |machine: &Machine| -> Result<_, Refusal> {
             let own = machine.range(&own)?.kvs.into_iter().next();
-            // The first of the store has nobody before it, and 0 would mean no bound.
+            // No key precedes revision 1, and a `max_create_revision` of 0 would mean no limit.
             let before = if place.created > 1 { machine.range(&before)?.kvs.into_iter().next() } else { None };
             Ok((own, before, machine.revision()))
         };
@@ -214,22 +214,22 @@ impl Queues {
         Ok((standing, revision))
     }
 
-    /// Takes a place's key away. Where that fails, it ends with its lease.
+    /// Deletes an entry's key. If that fails, the key expires with its lease.
     async fn leave(&self, place: &Place) {
-        // The node's own doing: the client has gone, and its token with it perhaps.
+        // Act as the node, because the disconnected client's token may no longer be valid.
         let node = Asker::trusted("the node", "");
         if let Err(status) = self.remove(&node, &place.key, place.created).await {
-            tracing::warn!(key = ?place.key, %status, "a contender's key was not deleted");
+            tracing::warn!(key = ?place.key, %status, "cannot delete an abandoned lock or election key");
         }
     }
 
-    /// Deletes a key if it is still the one that was created at that revision.
+    /// Deletes `key` if its create revision is still `created`.
     pub(super) async fn remove(&self, asker: &Asker, key: &Bytes, created: Revision) -> Result<Revision, Status> {
         let delete = Op::Delete(DeleteRequest { key: key.clone(), ..DeleteRequest::default() });
         Ok(self.change(asker, key, created, delete).await?.revision)
     }
 
-    /// Carries out `op` if the key is still the one that was created at that revision.
+    /// Applies `op` if the create revision of `key` is still `created`.
     pub(super) async fn change(
         &self,
         asker: &Asker,
@@ -241,7 +241,8 @@ impl Queues {
         self.propose(asker, Command::Txn(TxnRequest { compare, success: vec![op], failure: vec![] })).await
     }
 
-    /// The lease, or one of its own for 0: nobody keeps it alive but who learns its id from the key.
+    /// Returns `id`, or grants a new lease if it is 0. Only the client renews that lease, and it learns the id from the
+    /// key.
     pub(super) async fn lease(&self, asker: &Asker, id: LeaseId) -> Result<LeaseId, Status> {
         if id != 0 {
             return Ok(id);
@@ -253,7 +254,8 @@ impl Queues {
         }
     }
 
-    /// Proposes. etcd's server has these services from its own client, which is why what is refused has no code there.
+    /// Proposes a command. Rejections have the code `Unknown`, as in etcd, which implements these services with its own
+    /// client.
     pub(super) async fn propose(&self, asker: &Asker, command: Command) -> Result<Proposed, Status> {
         self.context.raft.propose_as(asker, command).await.map_err(|error| match &error {
             RaftError::Consensus(ConsensusError::Refused(refusal)) => Status::new(Code::Unknown, refusal.to_string()),
@@ -265,7 +267,7 @@ impl Queues {
         OpenCall::new(&self.context.raft, asker, self.context.watch_hub.watch_auth())
     }
 
-    /// Waits until somebody may not read a queue any more, and says so.
+    /// Waits until the caller may no longer read the queue, and returns the error.
     pub(super) fn look_lost(&self, asker: Asker, name: &[u8]) -> impl Future<Output = Status> + Send + 'static {
         let (call, start, end) = (self.open_call(asker), prefix(name), prefix_end(name));
         async move {
@@ -274,7 +276,7 @@ impl Queues {
         }
     }
 
-    /// Refuses who may not read a queue.
+    /// Checks that the caller may read the queue.
     pub(super) async fn permit_look(&self, asker: &Asker, name: &[u8]) -> Result<(), Status> {
         let (start, end) = (prefix(name), prefix_end(name));
         let access = Access::Read(&start, &end);
@@ -282,25 +284,25 @@ impl Queues {
         checked.map_err(|refusal| Status::new(Code::Unknown, refusal.to_string()))
     }
 
-    /// The first of a queue at a revision (0: now), as this node has it.
+    /// The first key of a queue in the local state at `revision`, or at the current revision for 0.
     pub(super) fn first(&self, name: &[u8], revision: Revision) -> Result<(Option<KeyValue>, Revision), Refusal> {
         let request = RangeRequest { revision, ..by_creation(name) };
         self.context.raft.read(|machine| Ok((machine.range(&request)?.kvs.into_iter().next(), machine.revision())))
     }
 }
 
-/// What all keys of a queue begin with.
+/// The common prefix of a queue's keys.
 pub(super) fn prefix(name: &[u8]) -> Bytes {
     [name, b"/"].concat().into()
 }
 
-/// What is behind all of them: `0` comes after `/`.
+/// The end of a queue's key range: `0` is the byte after `/`.
 pub(super) fn prefix_end(name: &[u8]) -> Bytes {
     [name, b"0"].concat().into()
 }
 
 fn key(name: &[u8], lease: LeaseId) -> Bytes {
-    // As Go writes it: a sign, no padding.
+    // Format the id as Go does: with a sign and without padding.
     let sign = if lease < 0 { "-" } else { "" };
     [name, format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat().into()
 }
@@ -319,3 +321,5 @@ fn by_creation(name: &[u8]) -> RangeRequest {
 fn compare(key: &Bytes, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { key: key.clone(), range_end: Bytes::new(), result, target }
 }
+
+//~ asker>requester Place>QueueEntry place>entry Turn>Ownership turn>ownership Standing>QueuePosition standing>position own#0>acquire answer>sender answered>receiver _told>_sent ear>subscriber heard>watched look_lost>read_revoked permit_look>permit_read lost#0>lost_error lost#1>revoked

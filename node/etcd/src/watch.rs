@@ -1,9 +1,9 @@
-//! The Watch service: the watches of each stream.
+//! etcd's Watch service.
 //!
-//! Events come from the hub, which tells a stream only of keys that one of its watches wants. Who is behind (a watch from
-//! the past, a slow client, a state that was replaced) reads the store's history up to the revision of the moment and takes
-//! the hub's news from there on: each watch knows the next revision that it has to see, so that every event is sent once
-//! and in order, wherever it comes from.
+//! The hub notifies a stream only of keys that one of its watches covers. A watch can be behind: it starts in the past,
+//! its client is slow, or a snapshot replaced the state.
+//! It then reads the store's history up to the current revision, and continues with the hub's events.
+//! Each watch tracks the next revision that it needs, so every event is sent once and in order, whatever its source.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -33,13 +33,13 @@ use super::{
 };
 use crate::context::Context;
 
-/// Watches that are looked at while the machine is held once, when users or roles have changed: some hundred microseconds.
+/// Watches rechecked per read of the state machine after users or roles change. That takes a few hundred microseconds.
 const LOOKED_AT: usize = 1_000;
 
-/// Events that are held against a stream's watches before others have their turn: some milliseconds' work.
+/// Events matched against a stream's watches between two yields. That takes a few milliseconds.
 const EVENTS_AT_ONCE: usize = 50_000;
 
-/// What etcd's clients know as an id that no watch has.
+/// The watch id that etcd uses in responses that belong to no watch.
 const NO_WATCH: i64 = -1;
 
 #[derive(Clone)]
@@ -48,7 +48,7 @@ pub(super) struct WatchService {
 }
 
 impl WatchService {
-    /// The answers to a stream of requests.
+    /// Opens a watch stream and returns its response body.
     pub(super) fn watch(&self, request: Request<Streaming<WatchRequest>>) -> WatchResponses {
         let hub = &self.context.watch_hub;
         let (raft, stop, outbox) = (self.context.raft.clone(), self.context.stop.clone(), hub.outboxes().open());
@@ -80,7 +80,7 @@ struct Watches {
     raft: RaftHandle,
     call: OpenCall,
     ear: Subscriber,
-    /// Everything up to here was told to whom it concerned, but to watches that wait for a later revision.
+    /// Every watch has received its events up to this revision, except watches that start at a later one.
     seen: Revision,
     out: WatchBuffer,
     watchers: BTreeMap<i64, Watcher>,
@@ -90,19 +90,20 @@ struct Watches {
 }
 
 impl Watches {
-    /// Answers until something ends it, and says what.
+    /// Serves the stream until an error ends it, and returns that error.
     async fn run(mut self, mut requests: Streaming<WatchRequest>) -> Status {
         let mut tick = interval(PROGRESS_EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut more = true;
         loop {
-            // For as long as the client reads nothing; meanwhile the hub's news run over, and history is read. A dead
-            // client ends by the connection's keep-alive.
+            // This blocks while the client does not read. The subscriber's queue then overflows, and the history is
+            // read later.
+            // The connection's keep-alive detects a dead client.
             self.out.taken().await;
             tokio::select! {
                 request = requests.message(), if more => match request {
                     Ok(Some(request)) => self.answer(request).await,
-                    // A client that has asked for all it wants still listens.
+                    // A client that has closed its request stream still receives events.
                     Ok(None) => more = false,
                     Err(status) => return error_texts::in_etcds(status),
                 },
@@ -113,11 +114,11 @@ impl Watches {
         }
     }
 
-    /// Takes the news that there are; the ear is rung for those that come meanwhile.
+    /// Delivers the queued notices. Notices that arrive meanwhile wake the subscriber again.
     async fn hear(&mut self) {
         let News { notices, missed, through } = self.ear.take();
         for Notice { batch, ids } in notices {
-            // What came after a change of users and roles is told after it.
+            // Recheck permissions before sending any event that follows a change of users or roles.
             if self.call.has_changed() {
                 self.ask_again().await;
             }
@@ -127,10 +128,10 @@ impl Watches {
                     self.deliver(id, &events, batch.through);
                     looked += events.len();
                 } else {
-                    // Too large, or taken back meanwhile.
+                    // The batch was too large to keep, or has been evicted.
                     self.catch_up_from(id, batch.from, self.revision()).await;
                 }
-                // Where many watches want much of it the client reads, and others have their turn, between them.
+                // When many watches match many events, pause so that the client can read and other tasks can run.
                 if looked > EVENTS_AT_ONCE || self.out.bytes() > PORTION_BYTES {
                     looked = 0;
                     self.out.taken().await;
@@ -149,7 +150,7 @@ impl Watches {
         self.seen = self.seen.max(through);
     }
 
-    /// Ends the watches that the client may not have any more.
+    /// Cancels the watches that the client is no longer permitted to have.
     async fn ask_again(&mut self) {
         for ids in self.watchers.keys().copied().collect::<Vec<_>>().chunks(LOOKED_AT) {
             let watchers = &self.watchers;
@@ -160,7 +161,7 @@ impl Watches {
                 };
                 Ok(ids.iter().filter_map(ask).collect::<Vec<_>>())
             });
-            // Who is nobody any more may have none.
+            // If the caller can no longer be identified, cancel all its watches.
             let refusals = refusals
                 .unwrap_or_else(|refusal| ids.iter().map(|id| (*id, cancel_reason(&refusal))).collect::<Vec<_>>());
             for (watch_id, cancel_reason) in refusals {
@@ -177,10 +178,10 @@ impl Watches {
             Some(RequestUnion::CreateRequest(request)) => self.create(&request).await,
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => {
-                // All that happened before must have been sent before.
+                // All earlier events must be sent before the progress response.
                 let revision = self.catch_up().await;
-                // A client goes on after what it was told last: one that waits for a later revision must not be told an
-                // earlier one (etcd #20221, which does not answer either).
+                // A client resumes after the last revision it received. So send no progress while a watch starts at a
+                // later revision. etcd does the same (etcd #20221).
                 if self.watchers.values().all(|watcher| watcher.next <= revision + 1) {
                     self.send(WatchResponse { watch_id: NO_WATCH, ..WatchResponse::default() }, revision);
                 }
@@ -189,7 +190,7 @@ impl Watches {
         }
     }
 
-    /// Ends a watch, and says so if there was one.
+    /// Cancels a watch, and confirms it to the client if the watch existed.
     fn cancel(&mut self, watch_id: i64) {
         if self.end(watch_id) {
             let answer = WatchResponse { watch_id, canceled: true, ..WatchResponse::default() };
@@ -218,11 +219,12 @@ impl Watches {
         self.watchers.insert(id, watcher);
         let created = WatchResponse { watch_id: id, created: true, ..WatchResponse::default() };
         self.send(created, current);
-        // Also what happened before it was listened to.
+        // Also send the events from before the subscription began.
         self.catch_up_one(id, self.revision()).await;
     }
 
-    /// The watch that is asked for, if it may be. The range is looked at as it is: an open end is no single key.
+    /// Builds the requested watch if the caller may read its range. An open-ended range is checked as a range, not as
+    /// one key.
     async fn permitted(&mut self, request: &WatchCreateRequest, current: Revision) -> Result<Watcher, String> {
         let key: &[u8] = if request.key.is_empty() { b"\0" } else { &request.key };
         let access = Access::Read(key, &request.range_end);
@@ -232,7 +234,7 @@ impl Watches {
         Watcher::new(id, place, request, current)
     }
 
-    /// An id, and room for it with keys of so many bytes.
+    /// Allocates a watch id, and a permit for a watch whose keys have `bytes` bytes.
     fn place(&mut self, wanted: i64, bytes: usize) -> Result<(i64, Taken), String> {
         let place = self
             .room
@@ -241,7 +243,7 @@ impl Watches {
         Ok((self.free_id(wanted)?, place))
     }
 
-    /// The id asked for, or the next free one for 0.
+    /// The requested id, or the next free one if it is 0.
     fn free_id(&mut self, wanted: i64) -> Result<i64, &'static str> {
         if self.watchers.len() >= WATCHES_MAX {
             return Err("etcdserver: too many watches on one stream");
@@ -264,9 +266,9 @@ impl Watches {
         }
     }
 
-    /// Brings all watches up to the revision of this moment, which is returned.
+    /// Brings all watches up to the current revision, and returns it.
     async fn catch_up(&mut self) -> Revision {
-        // What was told need not be looked for.
+        // Deliver the queued notices first, so that less history has to be read.
         self.hear().await;
         let target = self.revision();
         self.catch_up_to(target).await;
@@ -282,7 +284,7 @@ impl Watches {
         }
     }
 
-    /// Brings one watch up to a revision, which nothing before `from` concerned that it has not seen.
+    /// Brings one watch up to `target`. It must have no undelivered events before `from`.
     async fn catch_up_from(&mut self, id: i64, from: Revision, target: Revision) {
         if let Some(watcher) = self.watchers.get_mut(&id) {
             watcher.next = watcher.next.max(from);
@@ -290,19 +292,19 @@ impl Watches {
         }
     }
 
-    /// Ends a watch; whether there was one.
+    /// Removes a watch. Returns whether it existed.
     fn end(&mut self, id: i64) -> bool {
         self.ear.ignore(id);
         self.watchers.remove(&id).is_some()
     }
 
-    /// Brings one watch up to a revision, a window of history at a time, and not more of it than a client may keep here
-    /// that does not read.
+    /// Brings one watch up to `target` from the history. It reads one window at a time, which limits the memory held
+    /// for a client that does not read.
     async fn catch_up_one(&mut self, id: i64, target: Revision) {
         let mut window = HISTORY_WINDOW;
         while let Some(watcher) = self.watchers.get_mut(&id).filter(|watcher| watcher.next <= target) {
             let (from, through) = (watcher.next, target.min(watcher.next.saturating_add(window - 1)));
-            // What is read may have come after a change of users or roles that was not told yet.
+            // Check permission with each read, because users or roles may have changed since the last notification.
             let read = self.call.read(|machine, who| {
                 machine.permit(who, Access::Read(&watcher.key, &watcher.end))?;
                 machine.history_window(&watcher.key, &watcher.end, from, through)
@@ -311,11 +313,11 @@ impl Watches {
                 Ok((events, upto)) => {
                     let (events, upto) = portion(events, upto);
                     hand_out(watcher, &events, upto, header(&self.raft, upto), &self.out);
-                    // What was before the changes is not all sent, and not to be kept either.
+                    // Release the events before waiting, because they hold previous values that may not be sent.
                     drop(events);
                     window = if upto < through { upto + 1 - from } else { HISTORY_WINDOW.min(window * 2) };
                     self.out.taken().await;
-                    // Between windows others have their turn.
+                    // Let other tasks run between windows.
                     tokio::task::yield_now().await;
                     continue;
                 }
@@ -332,7 +334,7 @@ impl Watches {
         }
     }
 
-    /// Tells those that asked for it, and had nothing for long, how far they are.
+    /// Sends a progress response to each idle watch that requested them.
     async fn tell_progress(&mut self) {
         let current = self.catch_up().await;
         let now = Instant::now();
@@ -352,14 +354,15 @@ impl Watches {
         self.raft.read(Machine::revision)
     }
 
-    /// Sends an answer without events.
+    /// Sends a response without events.
     fn send(&self, mut answer: WatchResponse, revision: Revision) {
         answer.header = Some(header(&self.raft, revision));
         self.out.push(&answer, &[]);
     }
 }
 
-/// The first events of a window, of whole revisions and [`PORTION_BYTES`] or one revision at least; up to where they lead.
+/// Takes whole revisions from `events` until they exceed [`HISTORY_CHUNK_BYTES`], and at least one. Also returns the
+/// last revision covered.
 fn portion(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revision) {
     let (mut bytes, mut revision) = (0, 0);
     let mut portion = Vec::with_capacity(events.len());
@@ -375,7 +378,8 @@ fn portion(events: Vec<Event>, through: Revision) -> (Vec<SharedEvent>, Revision
     (portion, through)
 }
 
-/// Hands a watch all events up to a revision; `told` is the header of that revision, whose term all answers have.
+/// Sends a watch its events up to `through`. `base_header` is the header for that revision, and supplies the term for
+/// all responses.
 fn hand_out(watcher: &mut Watcher, events: &[SharedEvent], through: Revision, told: ResponseHeader, out: &WatchBuffer) {
     let prev_kv = watcher.prev_kv;
     for cut in watcher.take(events, through) {
@@ -414,3 +418,5 @@ mod tests {
         assert_eq!(of(vec![change(3, 1), change(4, large)]), (2, 9));
     }
 }
+
+//~ LOOKED_AT>RECHECKS_PER_READ EVENTS_AT_ONCE>EVENTS_PER_YIELD ear>subscriber room>limits _place>_permit place#0>permit place#3>allocate place#4>permit led>requires_leader hear>deliver_notices ask_again>recheck_permissions ask>check looked>matched answer#3>handle_request answer#1>response answer#4>response answer#6>response answer#8>response answer#11>response tell_progress>send_progress portion#1>first_chunk portion#2>chunk hand_out>send_events told#2>base_header cut>group outbox>buffer a_portion_is_of_whole_revisions_and_goes_on_where_it_ended>chunk_has_whole_revisions_and_reports_its_end

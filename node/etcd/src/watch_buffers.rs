@@ -1,7 +1,7 @@
-//! What streams of watches have to say and their clients have not taken yet: bounded in all.
+//! Buffers the watch responses that clients have not read yet, with one limit for the whole node.
 //!
-//! Values that wait here are kept although the store may have forgotten them long ago. So a node bears only so much of it;
-//! beyond, the stream that keeps most is ended, whose client watches anew from where it was.
+//! Buffered values stay in memory even after the store has compacted them. When the limit is exceeded, the stream with
+//! the largest buffer is ended, and its client resumes from its last revision.
 
 use std::{
     collections::BTreeMap,
@@ -21,10 +21,10 @@ use super::{
     message_bytes::{MessageBytes, field_len},
 };
 
-/// The field of [`WatchResponse`] that holds the events: the last one.
+/// The protobuf field number of the events in [`WatchResponse`]. It is the last field.
 const EVENTS: u32 = 11;
 
-/// The outboxes of a node. Clones are one.
+/// All watch buffers of a node. Clones share them.
 #[derive(Clone, Debug)]
 pub(super) struct WatchBuffers {
     inner: Arc<Inner>,
@@ -33,7 +33,7 @@ pub(super) struct WatchBuffers {
 #[derive(Debug)]
 struct Inner {
     most: usize,
-    /// Bytes in all of them.
+    /// The total bytes in all buffers.
     bytes: AtomicUsize,
     all: Mutex<Listed>,
 }
@@ -48,13 +48,13 @@ struct Listed {
 struct Held {
     parts: MessageBytes,
     bytes: usize,
-    /// It was emptied to make room: what would come next does not follow what was sent.
+    /// Whether the buffer was emptied to make room. Any further response would leave a gap in the stream.
     is_cut: bool,
 }
 
 impl Held {
-    /// Counts other bytes than before, here and in `all`; how many there are in all then. Both under this one's lock, so
-    /// that neither is ever counted without the other.
+    /// Sets this buffer's size, adjusts `all` to match and returns the new total. Both change under this buffer's lock,
+    /// so they stay consistent.
     fn count(&mut self, bytes: usize, all: &AtomicUsize) -> usize {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if bytes >= before {
@@ -65,7 +65,7 @@ impl Held {
     }
 }
 
-const UNPOISONED: &str = "nothing panics while it holds the answers";
+const UNPOISONED: &str = "the watch buffer lock is not poisoned";
 
 impl Default for WatchBuffers {
     fn default() -> Self {
@@ -74,12 +74,12 @@ impl Default for WatchBuffers {
 }
 
 impl WatchBuffers {
-    /// None yet; all together may keep so many bytes.
+    /// An empty set of buffers that may hold `bytes_max` bytes in total.
     fn new(most: usize) -> Self {
         Self { inner: Arc::new(Inner { most, bytes: AtomicUsize::new(0), all: Mutex::default() }) }
     }
 
-    /// One more, for a stream.
+    /// Creates the buffer for a new stream.
     pub(super) fn open(&self) -> WatchBuffer {
         let held = Arc::new(Mutex::new(Held::default()));
         let mut all = self.inner.all.lock().expect(UNPOISONED);
@@ -89,7 +89,7 @@ impl WatchBuffers {
         WatchBuffer { place: Arc::new(Place { number, outboxes: self.clone() }), held }
     }
 
-    /// Empties the one that has most.
+    /// Evicts the largest buffer.
     fn make_room(&self) {
         let all: Vec<_> = self.inner.all.lock().expect(UNPOISONED).held.values().filter_map(Weak::upgrade).collect();
         let Some(most) = all.iter().max_by_key(|held| held.lock().expect(UNPOISONED).bytes) else { return };
@@ -98,11 +98,11 @@ impl WatchBuffers {
         held.count(0, &self.inner.bytes);
         *held = Held { is_cut: true, ..Held::default() };
         drop(held);
-        tracing::warn!(bytes, "a watch whose client reads too slowly is ended, to make room for others");
+        tracing::warn!(bytes, "closed a watch stream to free memory; its client reads too slowly");
     }
 }
 
-/// An outbox' place among the others, until the last of its clones is dropped.
+/// Keeps a buffer registered until its last clone is dropped.
 #[derive(Debug)]
 struct Place {
     number: u64,
@@ -113,25 +113,25 @@ impl Drop for Place {
     fn drop(&mut self) {
         let inner = &self.outboxes.inner;
         let held = inner.all.lock().expect(UNPOISONED).held.remove(&self.number);
-        // Still there: the clone that is being dropped has it.
+        // The upgrade succeeds, because the clone that is being dropped still holds the state.
         if let Some(held) = held.and_then(|held| held.upgrade()) {
             held.lock().expect(UNPOISONED).count(0, &inner.bytes);
         }
     }
 }
 
-/// Answers of one stream that have not been taken yet. Clones are one.
+/// The unread responses of one stream. Clones share them.
 #[derive(Clone, Debug)]
 pub(super) struct WatchBuffer {
-    // Dropped first: it looks at what is held.
+    // Declared first so that it is dropped first: its destructor reads `state`.
     place: Arc<Place>,
     held: Arc<Mutex<Held>>,
 }
 
 impl WatchBuffer {
-    /// Adds an answer: all of it but the events, and these.
+    /// Appends a response. Its events are passed separately, already encoded.
     pub(super) fn push(&self, answer: &WatchResponse, events: &[&MessageBytes]) {
-        debug_assert!(answer.events.is_empty(), "they are given beside it");
+        debug_assert!(answer.events.is_empty(), "events are passed separately");
         let fields: usize = events.iter().map(|event| field_len(EVENTS, event.len())).sum();
         let (bytes, inner) = (answer.encoded_len() + fields, &self.place.outboxes.inner);
         let all = {
@@ -157,13 +157,13 @@ impl WatchBuffer {
     pub(super) fn pop(&self) -> Option<Bytes> {
         let mut held = self.lock();
         let part = held.parts.pop()?;
-        // Heads of messages were not counted: where nothing is left, nothing is.
+        // gRPC headers are not counted in `bytes`, so reset the count exactly once the buffer is empty.
         let left = if held.parts.is_empty() { 0 } else { held.bytes.saturating_sub(part.len()) };
         held.count(left, &self.place.outboxes.inner.bytes);
         Some(part)
     }
 
-    /// How much waits for the client, about.
+    /// The approximate number of buffered bytes.
     pub(super) fn bytes(&self) -> usize {
         self.lock().bytes
     }
@@ -172,13 +172,13 @@ impl WatchBuffer {
         self.lock().parts.is_empty()
     }
 
-    /// Whether it was emptied to make room, so that the stream must end.
+    /// Whether the buffer was evicted, in which case the stream must end.
     pub(super) fn is_cut(&self) -> bool {
         self.lock().is_cut
     }
 
-    /// Waits until the connection has taken all. The body wakes who waits: it goes on with the work when there is
-    /// nothing else to send.
+    /// Waits until the connection has taken all buffered data. It registers no waker, because the response body polls
+    /// the stream's task whenever the buffer is empty.
     pub(super) async fn taken(&self) {
         std::future::poll_fn(|_| if self.is_empty() { Poll::Ready(()) } else { Poll::Pending }).await;
     }
@@ -198,7 +198,7 @@ mod tests {
         parts
     }
 
-    /// What a client that read nothing was to be told was kept whatever it was.
+    /// Otherwise a client that never reads could hold an unlimited amount of memory.
     #[test]
     fn the_stream_that_keeps_most_ends_when_all_keep_too_much() {
         let outboxes = WatchBuffers::new(30_000);
@@ -209,9 +209,9 @@ mod tests {
         small.push(&WatchResponse::default(), &[&event(3_000)]);
         assert!(!large.is_cut() && !small.is_cut());
         small.push(&WatchResponse::default(), &[&event(3_000)]);
-        assert!(!large.is_cut() && small.is_cut() && small.is_empty(), "it has most now");
+        assert!(!large.is_cut() && small.is_cut() && small.is_empty(), "the largest buffer is evicted");
         small.push(&WatchResponse::default(), &[&event(5)]);
-        assert!(small.is_empty(), "nothing follows");
+        assert!(small.is_empty(), "an evicted buffer accepts no more responses");
     }
 
     #[test]
@@ -224,9 +224,11 @@ mod tests {
         assert!(outboxes.inner.bytes.load(Relaxed) > 10_000);
         while taken.pop().is_some() {}
         drop(gone.clone());
-        assert!(outboxes.inner.bytes.load(Relaxed) > 5_000, "a clone is no outbox of its own");
+        assert!(outboxes.inner.bytes.load(Relaxed) > 5_000, "dropping a clone does not release the buffer");
         drop(gone);
         assert_eq!(outboxes.inner.bytes.load(Relaxed), 0);
         assert_eq!(outboxes.inner.all.lock().unwrap().held.len(), 1);
     }
 }
+
+//~ most#0>bytes_max most#1>bytes_max most#3>largest Listed>Registry Held>BufferState held#0>buffers held#1>state held#6>state held#8>state held#13>state held#15>state held#20>state held#21>state held#29>state is_cut>is_evicted count>set_bytes Place>Registration place>registration outboxes>buffers outbox>buffer answer>response taken#0>drained the_stream_that_keeps_most_ends_when_all_keep_too_much>largest_buffer_is_evicted_when_the_total_is_exceeded what_was_taken_and_what_is_gone_counts_no_more>sent_and_dropped_buffers_are_no_longer_counted

@@ -1,4 +1,4 @@
-//! Where applied events fan out to those who listen to their keys: each batch is kept once and shared by all of them.
+//! Fans out applied events to the subscribers of their keys. Each batch is stored once and shared.
 
 use std::{
     net::SocketAddr,
@@ -18,14 +18,15 @@ use super::{
     watch_limits::WatchLimits,
 };
 
-/// Whether auth is enabled, and etcd's revision of it: what moves when somebody may do more, or less.
+/// Whether auth is enabled, and the auth revision. Every change of permissions changes this value.
 pub(super) type AuthState = (bool, u64);
 
-/// Tells who watches, waits or observes what was applied. Never waits for one: who is too far behind reads history.
+/// Delivers applied events to watches, lock waiters and election observers. It never waits for a subscriber: one that
+/// falls too far behind reads the history.
 #[derive(Debug)]
 pub struct WatchHub {
     batches: Mutex<Batches>,
-    /// Applied, and told to nobody yet.
+    /// Batches that are applied but not dispatched yet.
     untold: Mutex<Vec<Arc<Batch>>>,
     news: Notify,
     ears: Arc<Subscribers>,
@@ -48,15 +49,15 @@ impl Default for WatchHub {
     }
 }
 
-const UNPOISONED: &str = "nothing panics while it holds them";
+const UNPOISONED: &str = "the watch hub lock is not poisoned";
 
 impl WatchHub {
-    /// An ear for somebody of this connection.
+    /// Creates a subscriber for a client on `connection`.
     pub(super) fn listen(&self, connection: Option<SocketAddr>) -> Subscriber {
         self.ears.hang(connection)
     }
 
-    /// Users, roles and passwords, as far as they have changed. It is told before the events that came after it.
+    /// Subscribes to changes of users, roles and passwords. A change is signalled before any event that follows it.
     pub(super) fn watch_auth(&self) -> watch::Receiver<AuthState> {
         self.auth.subscribe()
     }
@@ -66,14 +67,14 @@ impl WatchHub {
         self.auth.send_if_modified(|before| std::mem::replace(before, now) != now);
     }
 
-    /// Tells what was applied until the node stops.
+    /// Dispatches applied events to subscribers until `stop`.
     pub async fn keep_telling(self: Arc<Self>, stop: CancellationToken) {
         let tell = async {
-            // What was to be told when this broke off is lost: everybody looks.
+            // If an earlier run of this task failed, its batches are lost, so make every subscriber read the history.
             self.ears.tell(vec![self.ears.look()]).await;
             loop {
                 self.news.notified().await;
-                // The other nodes are to hear of it, too: that is under way.
+                // Yield, so that replication of the same entries to other nodes goes first.
                 tokio::task::yield_now().await;
                 let untold = std::mem::take(&mut *self.untold.lock().expect(UNPOISONED));
                 self.ears.tell(untold).await;
@@ -82,20 +83,21 @@ impl WatchHub {
         let _stopped: Option<()> = stop.run_until_cancelled(tell).await;
     }
 
-    /// Room for watches.
+    /// The node's watch counts and limits.
     #[must_use]
     pub fn room(&self) -> &Arc<WatchLimits> {
         &self.room
     }
 
-    /// What streams have to say.
+    /// The buffers of unread watch responses.
     pub(super) fn outboxes(&self) -> &WatchBuffers {
         &self.outboxes
     }
 
     fn tell(&self, batch: Arc<Batch>) {
         let mut untold = self.untold.lock().expect(UNPOISONED);
-        // Where nobody has told for long, everybody looks.
+        // If dispatching has fallen far behind, replace the queue with one batch that makes every subscriber read the
+        // history.
         if untold.len() >= HUB_BATCHES {
             let from = untold.first().map_or(batch.from, |first| first.from);
             *untold = vec![Batch::without_events(None, from, batch.through)];
@@ -115,7 +117,7 @@ impl AppliedSink for WatchHub {
         self.tell(if self.ears.any() {
             self.batches.lock().expect(UNPOISONED).add(events, through)
         } else {
-            // Who begins to listen now reads from the store what was before.
+            // No events need to be kept, because a new subscriber reads earlier changes from the store.
             Batch::without_events(Some(Vec::new()), first.kv.mod_revision, through)
         });
     }
@@ -125,3 +127,5 @@ impl AppliedSink for WatchHub {
         self.tell(Batch::without_events(None, 0, machine.revision()));
     }
 }
+
+//~ untold>pending news>wakeup ears>subscribers room>limits outboxes>buffers listen>subscribe tell_auth>publish_auth keep_telling>run tell#0>dispatch tell#4>enqueue

@@ -1,7 +1,7 @@
-//! The body that the answers of a stream of watches go out with.
+//! The response body of a watch stream.
 //!
-//! The body does the stream's work itself: it asks for more when the connection has taken what there was, so that each
-//! change wakes one task for each stream, and nothing is worked out for a client that reads nothing.
+//! The body itself polls the stream's future, and only when the connection has taken all buffered data. Each change
+//! thus wakes one task per stream, and no work is done for a client that does not read.
 
 use std::{
     convert::Infallible,
@@ -18,7 +18,7 @@ use super::watch_buffers::WatchBuffer;
 
 type Work = Pin<Box<dyn Future<Output = Status> + Send>>;
 
-/// The body: what the work puts into the outbox, and at the end the status that it ends with.
+/// Yields the responses that `work` puts into the buffer, then the status that `work` returns.
 pub(super) struct WatchResponses {
     outbox: WatchBuffer,
     work: Option<Work>,
@@ -26,7 +26,7 @@ pub(super) struct WatchResponses {
 }
 
 impl WatchResponses {
-    /// The work ends when this is dropped.
+    /// Dropping the body cancels `work`.
     pub(super) fn new(outbox: WatchBuffer, work: impl Future<Output = Status> + Send + 'static) -> Self {
         Self { outbox, work: Some(Box::pin(work)), ending: None }
     }
@@ -43,7 +43,7 @@ impl HttpBody for WatchResponses {
             }
             if self.work.is_some() && self.outbox.is_cut() {
                 self.work = None;
-                // Clients watch anew from where they were.
+                // On `Unavailable`, clients resume their watches from the last revision they received.
                 self.ending = Some(Status::unavailable("etcdserver: the watch was read too slowly"));
             }
             if let Some(status) = self.ending.take() {
@@ -62,12 +62,12 @@ impl HttpBody for WatchResponses {
     }
 }
 
-/// How a call ended, for the end of its answer.
+/// The gRPC trailers for `status`.
 pub(super) fn trailers(status: &Status) -> HeaderMap {
     let mut trailers = HeaderMap::new();
-    // Texts that cannot be a header's are percent-encoded: what is refused is told in place of it.
+    // Messages are percent-encoded, so this should not fail. If it does, send the code of that failure instead.
     if let Err(refused) = status.add_header(&mut trailers) {
-        tracing::warn!(%refused, "a stream's end could not be told as it was");
+        tracing::warn!(%refused, "cannot encode a stream's final status as trailers");
         trailers.insert(Status::GRPC_STATUS, i32::from(refused.code()).into());
     }
     trailers
@@ -124,9 +124,10 @@ mod tests {
         assert_eq!(data(&mut body)[..], [0, 0, 0, 0, 2, 0x10, 2]);
         assert!(matches!(next(&mut body), Some(Poll::Pending)));
         assert!(matches!(next(&mut body), Some(Poll::Pending)));
-        assert_eq!(data(&mut body)[..], [0, 0, 0, 0, 0], "what came before the end comes before it");
-        let Some(Poll::Ready(frame)) = next(&mut body) else { panic!("it ends") };
-        let told = Status::from_header_map(frame.trailers_ref().expect("the end is told")).expect("with a status");
+        assert_eq!(data(&mut body)[..], [0, 0, 0, 0, 0], "buffered data precedes the trailers");
+        let Some(Poll::Ready(frame)) = next(&mut body) else { panic!("expected a final frame") };
+        let told = Status::from_header_map(frame.trailers_ref().expect("the frame is trailers"))
+            .expect("the trailers have a status");
         assert_eq!((told.code(), told.message()), (tonic::Code::Unavailable, "gone"));
         assert!(next(&mut body).is_none());
     }
@@ -145,7 +146,7 @@ mod tests {
         let mut body = WatchResponses::new(outbox, std::future::pending());
         let mut frames = Vec::new();
         while let Some(Poll::Ready(frame)) = next(&mut body) {
-            frames.push(frame.into_data().expect("it goes on"));
+            frames.push(frame.into_data().expect("the stream has not ended"));
         }
         assert!(frames.iter().any(|frame| frame.as_ptr() == value.as_ptr()), "not copied");
         let bytes = frames.concat();
@@ -156,7 +157,9 @@ mod tests {
             kv: Some(super::super::responses::pair(event.kv.clone())),
             prev_kv: None,
         });
-        let read = WatchResponse::decode(message).expect("it is one");
+        let read = WatchResponse::decode(message).expect("the message is valid");
         assert_eq!(read, WatchResponse { events: wanted.collect(), ..head });
     }
 }
+
+//~ outbox>buffer ending>final_status told>status more_is_worked_out_when_all_was_taken_and_the_end_is_told>work_resumes_after_draining_and_ends_with_trailers an_answer_is_that_of_the_message_and_long_values_are_shared>encoding_matches_prost_and_long_values_are_shared

@@ -1,5 +1,5 @@
-//! How the Watch service is served: as the generated server would, but for its answers, which are encoded here, so that
-//! all watches of an event share its bytes.
+//! The gRPC server for the Watch service. It replaces the generated server in order to send pre-encoded responses, so
+//! that all watches share an event's bytes.
 
 use std::{
     convert::Infallible,
@@ -22,10 +22,10 @@ use super::{limits::NAMING_MAX_BYTES, watch::WatchService};
 const PATH: &str = "/etcdserverpb.Watch/Watch";
 const ENCODING: &str = "grpc-encoding";
 const ENCODINGS: &str = "grpc-accept-encoding";
-/// Not compressed.
+/// The encoding of uncompressed messages.
 const IDENTITY: HeaderValue = HeaderValue::from_static("identity");
 
-/// Serves it. Cheap to clone.
+/// The tower service for `etcdserverpb.Watch`. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct WatchServer {
     service: WatchService,
@@ -56,13 +56,12 @@ impl WatchServer {
     }
 }
 
-/// Requests are not compressed, unless their client was told to.
+/// Rejects compressed requests. Clients compress only if they are configured to.
 fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
     match headers.get(ENCODING) {
         Some(encoding) if encoding != IDENTITY => {
             let encoding = String::from_utf8_lossy(encoding.as_bytes());
-            let mut status =
-                Status::unimplemented(format!("requests that are compressed with {encoding} are not read"));
+            let mut status = Status::unimplemented(format!("requests compressed with {encoding} are not supported"));
             status.metadata_mut().as_mut().insert(ENCODINGS, IDENTITY);
             Err(status)
         }
@@ -107,3 +106,5 @@ mod tests {
         assert_eq!(refused.metadata().get(ENCODINGS).unwrap(), "identity");
     }
 }
+
+//~ answer>handle answers>responses only_what_is_not_compressed_is_read>compressed_requests_are_rejected

@@ -1,4 +1,4 @@
-//! Who listens to which keys, found by the keys: what changes is looked up, and not held against all that anybody wants.
+//! An index from keys to their watchers, so that a change is not compared with every watch.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,10 +8,10 @@ use std::{
 use autoradio_machine::Span;
 use bytes::Bytes;
 
-/// Ranges of keys with those who want them.
+/// Key ranges and their watchers.
 ///
-/// A single key, and all keys with a prefix, are found whatever else there is: nearly all watches are such. Other ranges are
-/// gone through; those that many want are one.
+/// Single keys and prefixes, which are nearly all watches, are found by lookup. Other ranges are scanned, and identical
+/// ranges share one entry.
 #[derive(Debug)]
 pub(super) struct Index<T> {
     keys: BTreeMap<Bytes, BTreeSet<T>>,
@@ -25,7 +25,7 @@ impl<T> Default for Index<T> {
     }
 }
 
-/// The end of the range of all keys with a prefix, whose last byte is not the greatest.
+/// The end of the range of keys that start with `prefix`. Its last byte must not be 0xff.
 fn behind(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {
@@ -34,7 +34,7 @@ fn behind(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
-/// Whether a range holds all keys that begin with its first, and no others.
+/// Whether the range contains exactly the keys that start with `key`.
 fn is_prefix(key: &[u8], end: &[u8]) -> bool {
     match (key.split_last(), end.split_last()) {
         (Some((last, before)), Some((behind, same))) => before == same && last.checked_add(1) == Some(*behind),
@@ -42,7 +42,7 @@ fn is_prefix(key: &[u8], end: &[u8]) -> bool {
     }
 }
 
-/// Whether a range has one of these keys, which are sorted.
+/// Whether `span` contains any of the sorted `keys`.
 fn has_any(span: Span<'_>, keys: &[&[u8]]) -> bool {
     span.parts().any(|part| {
         let first = keys.partition_point(|key| *key < part.start);
@@ -60,7 +60,7 @@ fn take<K: Ord, T: Ord>(map: &mut BTreeMap<K, BTreeSet<T>>, key: &K, who: &T) {
 }
 
 impl<T: Copy + Ord> Index<T> {
-    /// Somebody wants a range.
+    /// Adds a watcher of a range.
     pub(super) fn add(&mut self, key: &Bytes, end: &Bytes, who: T) {
         let all = match &end[..] {
             [] => self.keys.entry(key.clone()).or_default(),
@@ -70,7 +70,7 @@ impl<T: Copy + Ord> Index<T> {
         all.insert(who);
     }
 
-    /// Somebody wants a range no more.
+    /// Removes a watcher of a range.
     pub(super) fn remove(&mut self, key: &Bytes, end: &Bytes, who: T) {
         match &end[..] {
             [] => take(&mut self.keys, key, &who),
@@ -79,7 +79,7 @@ impl<T: Copy + Ord> Index<T> {
         }
     }
 
-    /// Adds who wants one of these keys, which are sorted and different: for each range once, however many of them it has.
+    /// Appends the watchers of any of `keys`, which must be sorted and distinct. Each range matches at most once.
     pub(super) fn find(&self, keys: &[&[u8]], found: &mut Vec<T>) {
         found.extend(keys.iter().filter_map(|key| self.keys.get(*key)).flatten());
         if keys.len() < self.prefixes.len() {
@@ -87,7 +87,7 @@ impl<T: Copy + Ord> Index<T> {
             keys.iter().for_each(|key| self.find_prefixes(key, &mut prefixes));
             found.extend(prefixes.into_values().flatten());
         } else {
-            // Many have changed at once: looked for the other way round.
+            // There are at least as many keys as prefixes, so search the keys for each prefix instead.
             let all_of = |prefix: &Bytes| has_any(Span { start: prefix, end: &behind(prefix) }, keys);
             found.extend(self.prefixes.iter().filter(|(prefix, _)| all_of(prefix)).flat_map(|(_, all)| all));
         }
@@ -95,9 +95,10 @@ impl<T: Copy + Ord> Index<T> {
         found.extend(ranges.flat_map(|(_, all)| all));
     }
 
-    /// Adds the prefixes of a key that somebody wants.
+    /// Adds the watched prefixes of `key` to `found`.
     fn find_prefixes<'a>(&'a self, key: &[u8], found: &mut BTreeMap<&'a Bytes, &'a BTreeSet<T>>) {
-        // The longest prefix there is comes right before the key, or what does shares all that a shorter one can have.
+        // The entry just before the key is either its longest watched prefix, or shares with it every byte that a
+        // shorter prefix can have.
         let mut rest = key;
         while let Some((prefix, all)) =
             self.prefixes.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()
@@ -107,7 +108,7 @@ impl<T: Copy + Ord> Index<T> {
                 rest = &rest[..same];
                 continue;
             }
-            // The cluster's own keys are not in a range that begins before them.
+            // A range that starts before the cluster's internal keys does not include them.
             if (Span { start: prefix, end: b"\0" }).contains(key) {
                 found.insert(prefix, all);
             }
@@ -168,7 +169,7 @@ mod tests {
             let mut found = Vec::new();
             index.find(&keys.iter().map(Vec::as_slice).collect::<Vec<_>>(), &mut found);
             found.sort_unstable();
-            prop_assert_eq!(found, wanted.into_iter().collect::<Vec<_>>(), "each once");
+            prop_assert_eq!(found, wanted.into_iter().collect::<Vec<_>>(), "each watcher is found once");
             for (who, (start, end)) in ranges.iter().enumerate() {
                 index.remove(start, end, who);
             }
@@ -176,3 +177,5 @@ mod tests {
         }
     }
 }
+
+//~ Index>WatchIndex behind#0>prefix_end behind#1>end_last behind#4>prefix_end who>watcher take>remove_from it_finds_whose_range_has_the_key>finds_exactly_the_ranges_that_contain_a_key

@@ -1,4 +1,4 @@
-//! One watch of a stream: what it wants to see, and how far it has got.
+//! One watch of a stream: its key range, its filters and its position.
 
 use autoradio_machine::{Event, EventKind, Revision, Span};
 use autoradio_proto::etcd::etcdserverpb::{WatchCreateRequest, watch_create_request::FilterType};
@@ -7,30 +7,29 @@ use tokio::time::Instant;
 
 use super::{event::SharedEvent, limits::ANSWER_BYTES, watch_limits::Taken};
 
-/// A watch.
 #[derive(Debug)]
 pub(super) struct Watcher {
     pub(super) id: i64,
     pub(super) key: Bytes,
     pub(super) end: Bytes,
-    /// The first revision that it has not been told yet, unless its stream has seen more: everything before was sent, or was
-    /// not for it.
+    /// The next revision to send. All earlier events were sent or did not match. The stream's own position may be
+    /// further ahead.
     pub(super) next: Revision,
     pub(super) progress_notify: bool,
-    /// When it was last told anything.
+    /// When the last response was sent.
     pub(super) told: Instant,
     puts: bool,
     deletes: bool,
-    /// Whether it wants to see what was before.
+    /// Whether events include the previous key-value pair.
     pub(super) prev_kv: bool,
     fragment: bool,
     _place: Taken,
 }
 
 impl Watcher {
-    /// The watch that is asked for, or why it cannot be. No key means, as in etcd, the smallest one.
+    /// Builds a watch, or returns the cancel reason. As in etcd, an empty key means the smallest key.
     pub(super) fn new(id: i64, place: Taken, request: &WatchCreateRequest, current: Revision) -> Result<Self, String> {
-        // A watch may live for months: it must not keep the message that its words came in.
+        // Copy the keys, so that a watch that lives for months does not retain the whole request message.
         let key = if request.key.is_empty() { Bytes::from_static(b"\0") } else { Bytes::copy_from_slice(&request.key) };
         let end = Bytes::copy_from_slice(&request.range_end);
         if !end.is_empty() && end[..] != [0] && end <= key {
@@ -61,7 +60,8 @@ impl Watcher {
         inside && kind && event.kv.mod_revision >= self.next
     }
 
-    /// Takes all events up to a revision; the answers to send. What it has seen before is left out.
+    /// Advances to `through` and returns the matching events, grouped into responses. Events that were already sent are
+    /// skipped.
     pub(super) fn take<'a>(&mut self, events: &'a [SharedEvent], through: Revision) -> Vec<Cut<'a>> {
         if through < self.next {
             return Vec::new();
@@ -75,17 +75,17 @@ impl Watcher {
     }
 }
 
-/// Events of one answer.
+/// The events of one response.
 #[derive(Debug)]
 pub(super) struct Cut<'a> {
-    /// All events up to here were told with it.
+    /// The revision up to which this response delivers events.
     pub(super) revision: Revision,
     /// Whether more events of this revision follow.
     pub(super) fragment: bool,
     pub(super) events: Vec<&'a SharedEvent>,
 }
 
-/// Events cut into answers: between revisions, or also within one where the client can put fragments together.
+/// Splits events into responses. It splits between revisions, and within one only if the client accepts fragments.
 struct Cuts<'a> {
     fragment: bool,
     done: Vec<Cut<'a>>,
@@ -150,7 +150,7 @@ mod tests {
         let first = watcher.take(&events[..2], 3);
         assert_eq!(first.iter().map(|answer| answer.events.len()).sum::<usize>(), 2);
         assert!(watcher.take(&events, 3).is_empty(), "seen before");
-        assert!(watcher.take(&events, 4).is_empty(), "not of its range");
+        assert!(watcher.take(&events, 4).is_empty(), "outside the watched range");
         assert_eq!(watcher.next, 5);
     }
 
@@ -183,3 +183,5 @@ mod tests {
         assert!(Watcher::new(0, place(), &request, 1).is_err());
     }
 }
+
+//~ told>last_sent _place>_permit place>permit Cut>EventGroup Cuts>EventSplitter cuts>splitter cut>end_group answer>group answers_are_cut_between_revisions_and_in_one_only_where_asked>responses_split_within_a_revision_only_with_fragment a_watch_keeps_nothing_of_the_message_that_asked_for_it>watch_does_not_retain_the_request_message

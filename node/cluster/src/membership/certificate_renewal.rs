@@ -182,7 +182,8 @@ async fn renew(raft: &RaftHandle, first: Option<NodeId>) -> Result<(), StepError
     let keyring = raft.peers().keyring();
     let wanted = raft.read(|machine| machine.trust().change.clone()).map(|change| change.ca.to_vec());
     let wanted = wanted.map(CertificateDer::from).or_else(|| keyring.credentials().map(|now| now.ca().clone()));
-    let failed = |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
+    let failed =
+        |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
     let key = KeyPair::generate().map_err(failed)?;
     let public_key = key.public_key_raw();
     let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };

@@ -206,7 +206,8 @@ pub(crate) struct JoinService {
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
         let met = Met::of(request.extensions()).cloned();
-        let Met { caller, guest, .. } = met.ok_or_else(|| Status::internal("the request has no connection information"))?;
+        let Met { caller, guest, .. } =
+            met.ok_or_else(|| Status::internal("the request has no connection information"))?;
         let _work = guest.work().ok_or_else(|| Status::unavailable("too many connections to this node; try again"))?;
         let request = request.into_inner();
         self.check_level(&request)?;

@@ -43,9 +43,13 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
                     return;
                 };
                 match done {
-                    Ok(to) => tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership"),
+                    Ok(to) => {
+                        tracing::warn!(to = %hex_id(to), "other nodes cannot reach this node; transferred leadership")
+                    }
                     // The new leader cannot reach this node to confirm the transfer.
-                    Err(_) if !raft.leads() => tracing::warn!("other nodes cannot reach this node; stepped down as leader"),
+                    Err(_) if !raft.leads() => {
+                        tracing::warn!("other nodes cannot reach this node; stepped down as leader")
+                    }
                     Err(error) => {
                         tracing::warn!(to = %hex_id(better), %error, "other nodes cannot reach this node, and the leadership transfer failed");
                         if stop.run_until_cancelled(tokio::time::sleep(backoff.step())).await.is_none() {

@@ -71,8 +71,7 @@ impl Reports {
 
 /// Decodes a report, which is either complete or a delta against `last`.
 fn read(report: &LoadReport, last: Option<&Load>) -> Result<Load, Status> {
-    let unreadable =
-        |error: serde_json::Error| Status::invalid_argument(format!("invalid load report: {error}"));
+    let unreadable = |error: serde_json::Error| Status::invalid_argument(format!("invalid load report: {error}"));
     let Some(after) = report.after else { return serde_json::from_slice(&report.load).map_err(unreadable) };
     let change: LoadChange = serde_json::from_slice(&report.load).map_err(unreadable)?;
     let before = last.filter(|last| last.sequence == after);

@@ -74,9 +74,7 @@ impl Form {
                 let rounds =
                     phc.params.get_decimal("i").filter(|rounds| *rounds <= ROUNDS_MAX).and_then(NonZeroU32::new);
                 let rounds = rounds.ok_or_else(|| {
-                    format!(
-                        "must have 1 to {ROUNDS_MAX} rounds (i=): use argon2id for user-chosen passwords"
-                    )
+                    format!("must have 1 to {ROUNDS_MAX} rounds (i=): use argon2id for user-chosen passwords")
                 })?;
                 Ok(Self::Quick { rounds, salt, key })
             }

@@ -250,7 +250,11 @@ mod tests {
         let (line, calls) = line();
         let pending: Vec<_> = (0..2).map(|_| line.call(what("x")).ok().unwrap()).collect();
         assert_eq!(line.call(what("full")).err(), Some(what("full")));
-        assert_eq!(line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len), Some(2), "the rejected call is not registered");
+        assert_eq!(
+            line.asked.waiting.lock().unwrap().as_ref().map(HashMap::len),
+            Some(2),
+            "the rejected call is not registered"
+        );
         line.asked.hang_up();
         drop(calls);
         for pending in pending {

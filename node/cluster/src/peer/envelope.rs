@@ -81,7 +81,8 @@ impl Interceptor for CheckEnvelope {
             let value = request.metadata().get(name).and_then(|value| value.to_str().ok());
             value.and_then(|text| u64::from_str_radix(text, 16).ok())
         };
-        let missing = || Status::failed_precondition("a request between nodes must name its cluster, target and sender");
+        let missing =
+            || Status::failed_precondition("a request between nodes must name its cluster, target and sender");
         let (cluster, target) = (read(CLUSTER).ok_or_else(missing)?, read(TARGET).ok_or_else(missing)?);
         let from = read(SENDER).or(read(FROM)).ok_or_else(missing)?;
         if cluster != self.cluster_id {

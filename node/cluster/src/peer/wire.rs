@@ -24,9 +24,9 @@ pub fn encode_result(result: &Result<Response, Refusal>) -> Vec<u8> {
 pub fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| format!("cannot decode the response: {e}")),
-        Some((&found, _)) if found > FORMAT => {
-            Err(format!("the response has format {found}, but this version reads up to {FORMAT}; upgrade autoradio on this node"))
-        }
+        Some((&found, _)) if found > FORMAT => Err(format!(
+            "the response has format {found}, but this version reads up to {FORMAT}; upgrade autoradio on this node"
+        )),
         _ => Err("the response has no format version".into()),
     }
 }

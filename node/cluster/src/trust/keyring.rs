@@ -77,7 +77,11 @@ impl Keyring {
             (Some(credentials), Some(key)) => {
                 // Ignore the key of a CA that was replaced while this node was down.
                 let authority = Authority::from_key(name.cluster_id, &key, credentials.ca().clone());
-                authority.inspect_err(|error| tracing::warn!(path = %key_path.display(), %error, "ignoring an unusable CA key")).ok()
+                authority
+                    .inspect_err(
+                        |error| tracing::warn!(path = %key_path.display(), %error, "ignoring an unusable CA key"),
+                    )
+                    .ok()
             }
             _ => None,
         };

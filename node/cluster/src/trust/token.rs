@@ -40,7 +40,9 @@ pub enum TokenError {
     #[error("this is not a join token: tokens begin with {PREFIX}; create one on a member: radioctl token create")]
     Foreign,
     /// A character is missing, extra or wrong.
-    #[error("the join token is mistyped or cut off: its checksum does not match; copy it exactly as radioctl printed it")]
+    #[error(
+        "the join token is mistyped or cut off: its checksum does not match; copy it exactly as radioctl printed it"
+    )]
     Mistyped,
 }
 

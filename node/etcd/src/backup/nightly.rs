@@ -90,7 +90,11 @@ fn make_room(dir: &Path, names: &[String], bytes: u64, mut free: u64) -> io::Res
         in_the_way.push(path);
     }
     if free < bytes {
-        let reason = format!("the snapshot needs {} MiB, but only {} MiB are free beyond the store's reserve", bytes >> 20, free >> 20);
+        let reason = format!(
+            "the snapshot needs {} MiB, but only {} MiB are free beyond the store's reserve",
+            bytes >> 20,
+            free >> 20
+        );
         return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
     }
     in_the_way.into_iter().try_for_each(std::fs::remove_file)

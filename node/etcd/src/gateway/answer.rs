@@ -1,5 +1,5 @@
-//! The forms of answers. Codes are those that grpc-gateway gives
-//! (<https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto> tells them beside each code).
+//! The gateway's HTTP responses. gRPC codes map to HTTP codes as in grpc-gateway; the mapping is listed in
+//! <https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto>.
 
 use axum::{
     body::Body,
@@ -10,7 +10,6 @@ use bytes::Bytes;
 use serde_json::json;
 use tonic::{Code, Status};
 
-/// HTTP's code for one of gRPC's.
 fn http_code(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
@@ -35,13 +34,13 @@ struct Failure<'a> {
     message: &'a str,
 }
 
-/// An answer without a result.
+/// The JSON error response for `status`.
 pub(super) fn failed(status: &Status) -> Response {
     let failure = Failure { error: status.message(), code: i32::from(status.code()), message: status.message() };
     (http_code(status.code()), axum::Json(failure)).into_response()
 }
 
-/// An answer with a result, or with lines of them.
+/// A successful response, whose body is one JSON result or one result per line.
 pub(super) fn found(body: Body) -> Response {
     let mut response = Response::new(body);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -49,7 +48,7 @@ pub(super) fn found(body: Body) -> Response {
     response
 }
 
-/// The last line of a stream that does not end well.
+/// The last line of a stream that ends with an error.
 pub(super) fn error_line(status: &Status) -> Bytes {
     let http = http_code(status.code());
     let error = json!({
@@ -60,3 +59,5 @@ pub(super) fn error_line(status: &Status) -> Bytes {
     });
     format!("{}\n", json!({ "error": error })).into()
 }
+
+//~ failed>error_response found>json_response

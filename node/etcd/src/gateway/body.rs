@@ -1,17 +1,19 @@
-//! A request's body, whole and bounded.
+//! Reads a whole request body, with a size limit.
 
 use axum::body::Body;
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tonic::Status;
 
-/// Reads a body of at most `most` bytes.
+/// Reads a body of at most `bytes_max` bytes.
 pub(super) async fn read(body: Body, most: usize) -> Result<Bytes, Status> {
     match Limited::new(body, most).collect().await {
         Ok(collected) => Ok(collected.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => {
             Err(Status::resource_exhausted(format!("the body has more than {most} bytes")))
         }
-        Err(error) => Err(Status::invalid_argument(format!("the body broke off: {error}"))),
+        Err(error) => Err(Status::invalid_argument(format!("cannot read the request body: {error}"))),
     }
 }
+
+//~ most>bytes_max

@@ -1,4 +1,4 @@
-//! JSON is made of messages, and messages of JSON, without the types that the compiler knows: that takes long where there is much.
+//! Schedules conversions between JSON and protobuf. They use reflection, which is slow for large messages.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,12 +7,13 @@ use tonic::Status;
 
 use super::super::error::EtcdError;
 
-/// Up to so many bytes it takes a millisecond or two, and is done where others are served.
+/// A conversion up to this size takes a millisecond or two, and runs directly on the runtime thread.
 const HERE_BYTES: usize = 64 << 10;
-/// How long a client waits for his turn with more.
+/// How long a larger conversion waits for the permit.
 const TURN_WAIT: Duration = Duration::from_secs(5);
 
-/// The turn of large conversions: one after the other, since each takes many times what it converts. Clones are one.
+/// Runs large conversions one at a time, because each needs many times its input's size in memory. Clones share the
+/// permit.
 #[derive(Clone, Debug)]
 pub(super) struct Conversions(Arc<Semaphore>);
 
@@ -23,7 +24,7 @@ impl Default for Conversions {
 }
 
 impl Conversions {
-    /// Converts so many bytes.
+    /// Runs `convert`, whose input has `bytes` bytes.
     pub(super) async fn run(
         &self,
         bytes: usize,
@@ -38,6 +39,8 @@ impl Conversions {
             let _turn = turn;
             convert()
         });
-        converting.await.map_err(|error| Status::internal(format!("the conversion broke off: {error}")))?
+        converting.await.map_err(|error| Status::internal(format!("the JSON conversion failed: {error}")))?
     }
 }
+
+//~ HERE_BYTES>INLINE_BYTES_MAX TURN_WAIT>PERMIT_TIMEOUT turn>permit _turn>_permit

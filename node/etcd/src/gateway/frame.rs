@@ -1,11 +1,11 @@
-//! gRPC's framing: a flag (compressed or not), four bytes of length, the message.
+//! gRPC message framing: a compression flag, a four-byte length, then the message.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tonic::Status;
 
 const HEAD_BYTES: usize = 5;
 
-/// A message, framed.
+/// Frames a message.
 pub(super) fn of(message: &[u8]) -> Bytes {
     let mut framed = BytesMut::with_capacity(HEAD_BYTES + message.len());
     framed.put_u8(0);
@@ -14,14 +14,14 @@ pub(super) fn of(message: &[u8]) -> Bytes {
     framed.freeze()
 }
 
-/// The first message of what has come, if it is whole.
+/// Removes and returns the first message in `bytes`, if it is complete.
 pub(super) fn take(bytes: &mut BytesMut) -> Result<Option<Bytes>, Status> {
     let Some(head) = bytes.first_chunk::<HEAD_BYTES>() else { return Ok(None) };
     if head[0] != 0 {
-        return Err(Status::internal("the answer is compressed, which was not asked for"));
+        return Err(Status::internal("the response is unexpectedly compressed"));
     }
     let length = u32::from_be_bytes([head[1], head[2], head[3], head[4]]);
-    let length = usize::try_from(length).map_err(|_| Status::internal("the answer is too large"))?;
+    let length = usize::try_from(length).map_err(|_| Status::internal("the response is too large"))?;
     if bytes.len() - HEAD_BYTES < length {
         return Ok(None);
     }
@@ -50,3 +50,5 @@ mod tests {
         assert!(take(&mut BytesMut::from(&[1, 0, 0, 0, 0][..])).is_err());
     }
 }
+
+//~ of>encode messages_come_out_as_they_went_in_however_they_are_cut>messages_round_trip_at_any_split

@@ -1,4 +1,4 @@
-//! A stream of gRPC messages as lines of JSON: `{"result":…}` each, and `{"error":…}` where it does not end well.
+//! Converts a gRPC response stream into JSON lines: `{"result":…}` per message, and a final `{"error":…}` if it fails.
 
 use std::{
     convert::Infallible,
@@ -14,7 +14,7 @@ use tonic::{Code, Status};
 
 use super::{answer, frame, method::Method, requests::Fault};
 
-/// The lines of an answer.
+/// A response body with one line of JSON per gRPC message.
 pub(super) struct Lines {
     method: Arc<Method>,
     body: Body,
@@ -34,7 +34,7 @@ impl Lines {
         Ok(Some([b"{\"result\":", &json[..], b"}\n"].concat().into()))
     }
 
-    /// Why the stream ended, unless it did so well.
+    /// The error that ended the stream, if any. An error in the request stream takes precedence.
     fn why(&self, status: Option<Status>) -> Option<Status> {
         let fault = self.fault.as_ref().and_then(|fault| fault.get()).cloned();
         fault.or_else(|| status.filter(|status| status.code() != Code::Ok))
@@ -69,9 +69,13 @@ impl HttpBody for Lines {
                         return self.end(status);
                     }
                 },
-                Some(Err(error)) => return self.end(Some(Status::internal(format!("the answer broke off: {error}")))),
+                Some(Err(error)) => {
+                    return self.end(Some(Status::internal(format!("the response was interrupted: {error}"))));
+                }
                 None => return self.end(None),
             }
         }
     }
 }
+
+//~ Lines>JsonLines why>final_error

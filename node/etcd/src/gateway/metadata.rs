@@ -1,4 +1,4 @@
-//! The call that a request becomes: what its headers mean for the service.
+//! Builds the gRPC request for a gateway request, and converts its headers into metadata.
 
 use autoradio_cluster::tls::PeerAddress;
 use axum::{
@@ -8,21 +8,21 @@ use axum::{
 
 use super::method::Method;
 
-/// Headers with this prefix are metadata without it.
+/// A header with this prefix becomes metadata under the rest of its name.
 const PREFIX: &str = "grpc-metadata-";
 
-/// Where etcd's clients put the token that they got from Authenticate; web clients write `Authorization`.
+/// The metadata key in which etcd clients send their auth token. Web clients use `Authorization`.
 const TOKEN: HeaderName = HeaderName::from_static("token");
 
-/// Marks a call that came by the gateway, as grpc-gateway does. Its client's certificate does not count as a name:
-/// a browser presents it for any page.
+/// Marks a request from the gateway, as grpc-gateway does. A client certificate does not authenticate such a request,
+/// because a browser presents it on behalf of any web page.
 const MARK: HeaderName = HeaderName::from_static("grpcgateway-accept");
 
-/// The call with this body.
+/// Builds the gRPC request for `method` with `body`.
 pub(super) fn call(method: &Method, parts: &Parts, body: Body) -> Request<Body> {
     let mut call = Request::new(body);
     *call.method_mut() = axum::http::Method::POST;
-    *call.uri_mut() = method.path.parse().expect("methods' names are paths");
+    *call.uri_mut() = method.path.parse().expect("a method path is a valid URI");
     *call.version_mut() = axum::http::Version::HTTP_2;
     *call.headers_mut() = headers(&parts.headers);
     if let Some(address) = parts.extensions.get::<PeerAddress>() {
@@ -35,7 +35,7 @@ fn headers(from: &HeaderMap) -> HeaderMap {
     let mut to = HeaderMap::new();
     for (name, value) in from {
         let Some(name) = name.as_str().strip_prefix(PREFIX) else { continue };
-        // What belongs to the protocol is not the client's to say.
+        // Clients may not set protocol headers.
         let ours = name.starts_with("grpc-") || name.starts_with("grpcgateway-");
         if let Ok(name) = HeaderName::try_from(name)
             && !ours
@@ -84,3 +84,5 @@ mod tests {
         assert_eq!(to.len(), 7, "{to:?}");
     }
 }
+
+//~ MARK>GATEWAY_MARKER ours>is_reserved tokens_and_metadata_go_along_and_nothing_else>only_tokens_and_metadata_are_forwarded

@@ -1,5 +1,7 @@
-//! A method of a service, and its messages in JSON: bytes in base64, 64-bit numbers as strings, the fields' own names,
-//! values of zero left out; read as protobuf's JSON is, with names in either form and those that are unknown left out.
+//! Converts a gRPC method's messages to and from JSON.
+//!
+//! Output has bytes in base64, 64-bit numbers as strings and the original field names, and omits zero values.
+//! Input follows protobuf's JSON mapping: both spellings of a field name are accepted, and unknown fields are ignored.
 
 use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, MessageDescriptor, SerializeOptions};
 use serde::Serializer;
@@ -7,7 +9,7 @@ use tonic::Status;
 
 use super::{decode, encode};
 
-/// A method of a service.
+/// A gRPC method and its message types.
 pub(super) struct Method {
     /// `/package.Service/Method`.
     pub(super) path: String,
@@ -18,7 +20,7 @@ pub(super) struct Method {
 }
 
 impl Method {
-    /// The method of a name like `package.Service/Method`.
+    /// Looks up a method by a name of the form `package.Service/Method`.
     pub(super) fn find(pool: &DescriptorPool, name: &str) -> Option<Self> {
         let (service, name) = name.split_once('/')?;
         let service = pool.get_service_by_name(service)?;
@@ -32,12 +34,12 @@ impl Method {
         })
     }
 
-    /// A request's bytes from its JSON; nothing at all is a request without fields.
+    /// Converts a JSON request to protobuf. An empty body is a request with no fields set.
     pub(super) fn parse(&self, json: &[u8]) -> Result<Vec<u8>, Status> {
         if json.iter().all(u8::is_ascii_whitespace) {
             return Ok(Vec::new());
         }
-        // What follows the first value is not looked at, as in etcd.
+        // As in etcd, anything after the first JSON value is ignored.
         let mut json = serde_json::Deserializer::from_slice(json);
         let options = DeserializeOptions::new().deny_unknown_fields(false);
         let message = DynamicMessage::deserialize_with_options(self.input.clone(), &mut json, &options);
@@ -47,7 +49,7 @@ impl Method {
         })
     }
 
-    /// An answer's JSON from its bytes.
+    /// Converts a protobuf response to JSON.
     pub(super) fn show(&self, bytes: &[u8]) -> Result<Vec<u8>, Status> {
         let mut json = serde_json::Serializer::new(Vec::with_capacity(bytes.len() * 2));
         self.write(bytes, &mut json)?;
@@ -58,7 +60,7 @@ impl Method {
         let message = decode(self.output.clone(), bytes)?;
         let options = SerializeOptions::new().use_proto_field_name(true);
         let written = message.serialize_with_options(json, &options);
-        written.map(drop).map_err(|error| Status::internal(format!("the answer cannot be written: {error}")))
+        written.map(drop).map_err(|error| Status::internal(format!("cannot convert the response to JSON: {error}")))
     }
 }
 
@@ -73,13 +75,13 @@ mod tests {
     use super::*;
 
     fn method(name: &str) -> Method {
-        Method::find(&DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("it is one"), name)
-            .expect("it is there")
+        Method::find(&DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the descriptors are valid"), name)
+            .expect("the method exists")
     }
 
     fn request<M: Message + Default>(name: &str, json: &str) -> Result<M, String> {
         let bytes = method(name).parse(json.as_bytes()).map_err(|status| status.message().to_owned())?;
-        Ok(M::decode(&bytes[..]).expect("it was encoded"))
+        Ok(M::decode(&bytes[..]).expect("the request is valid protobuf"))
     }
 
     #[test]
@@ -96,7 +98,7 @@ mod tests {
         let camel = r#"{"key":"YQ==","limit":"5","sortOrder":"DESCEND","sortTarget":1,"keysOnly":true}"#;
         let names = r#"{"key":"YQ==","limit":5,"sort_order":2,"sort_target":"VERSION","keys_only":true,"new":[1]}"#;
         assert_eq!(range(camel).unwrap(), want);
-        assert_eq!(range(names).unwrap(), want, "what is unknown is left out");
+        assert_eq!(range(names).unwrap(), want, "unknown fields are ignored");
         assert_eq!(range(" \n").unwrap(), pb::RangeRequest::default());
         assert_eq!(range(r#"{"key":null} {"x":1}"#).unwrap(), pb::RangeRequest::default());
         assert_eq!(range(r#"{"key":"#).unwrap_err(), "unexpected EOF");
@@ -136,3 +138,5 @@ mod tests {
         );
     }
 }
+
+//~ show>to_json answers_have_the_fields_own_names_and_no_zeroes>responses_use_proto_field_names_and_omit_zeroes

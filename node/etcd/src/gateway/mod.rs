@@ -1,8 +1,8 @@
-//! The JSON gateway, `/v3/*` (and `/v3beta/*`): HTTP requests turned into gRPC calls of the same router that gRPC
-//! clients use, so that checks, bounds and answers are the same, and back.
+//! The JSON gateway at `/v3/*` and `/v3beta/*`. It converts HTTP requests into calls on the router that gRPC clients
+//! use, so both get the same checks, limits and responses.
 //!
-//! Behaviour was recorded from etcd 3.4's (<https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/>); error bodies and
-//! codes are 3.5's. Unlike etcd, bodies of other types than JSON are refused: see `is_json`.
+//! Its behaviour was recorded from etcd 3.4 (<https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/>). Error bodies and
+//! codes follow etcd 3.5. Unlike etcd, it rejects content types other than JSON; see `is_json`.
 
 mod answer;
 mod body;
@@ -34,21 +34,21 @@ use tower::ServiceExt;
 use self::{answer::failed, conversions::Conversions, lines::Lines, method::Method, requests::Requests};
 use super::limits::REQUEST_MAX_BYTES;
 
-/// What a body may have: a request of the largest size, whose bytes are written in base64, and its words.
+/// Maximum size of a request body: the largest request in base64, plus room for the JSON syntax.
 const BODY_MAX_BYTES: usize = REQUEST_MAX_BYTES / 3 * 4 + (512 << 10);
 
-/// What an answer may have that is to be shown as JSON, which takes ten times as much while it is made.
+/// Maximum size of a response to convert. The conversion to JSON temporarily needs ten times as much memory.
 const ANSWER_MAX_BYTES: usize = 16 << 20;
 
-/// Versions that paths begin with: etcd 3.5 serves both.
+/// etcd 3.5 serves both path prefixes.
 const PREFIXES: [&str; 2] = ["/v3", "/v3beta"];
 
-/// The gateway's paths, which call `grpc`.
+/// The gateway's routes, which forward to the `grpc` router.
 pub fn router(grpc: &Router) -> Router {
-    let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the build made the descriptors");
+    let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the built-in descriptors are valid");
     let (mut router, conversions) = (Router::new(), Conversions::default());
     for (path, name) in paths::PATHS {
-        let method = Arc::new(Method::find(&pool, name).expect("the table names methods that there are"));
+        let method = Arc::new(Method::find(&pool, name).expect("every method in the path table exists"));
         for prefix in PREFIXES {
             let (grpc, method, conversions) = (grpc.clone(), method.clone(), conversions.clone());
             let handler = move |request: Request| handle(grpc.clone(), method.clone(), conversions.clone(), request);
@@ -63,7 +63,7 @@ async fn handle(grpc: Router, method: Arc<Method>, conversions: Conversions, req
         return (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "POST")], "Method Not Allowed\n").into_response();
     }
     if !is_json(request.headers()) {
-        let text = "autoradio: this path takes JSON: say so with Content-Type: application/json\n";
+        let text = "autoradio: this path takes JSON: set Content-Type: application/json\n";
         return (StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response();
     }
     let called = if method.client_streaming {
@@ -74,15 +74,15 @@ async fn handle(grpc: Router, method: Arc<Method>, conversions: Conversions, req
     called.unwrap_or_else(|status| failed(&status))
 }
 
-/// Whether a body is JSON, or what `curl -d` says of any body. A form of a web page can send neither JSON nor, as that type,
-/// anything that reads like it.
+/// Whether the content type is JSON, or the form encoding that `curl -d` sends by default.
+/// An HTML form cannot send JSON, and its form-encoded body never parses as JSON, so this blocks cross-site requests.
 fn is_json(headers: &HeaderMap) -> bool {
     let Some(kind) = headers.get(header::CONTENT_TYPE) else { return true };
     let kind = kind.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     ["", "application/json", "application/x-www-form-urlencoded"].contains(&&*kind) || kind.ends_with("+json")
 }
 
-/// A call with one message.
+/// Handles a method with a single request message.
 async fn single_in(
     grpc: Router,
     method: Arc<Method>,
@@ -102,7 +102,7 @@ async fn single_in(
     }
 }
 
-/// A call with a stream of messages; all of these answer with a stream, too.
+/// Handles a client-streaming method. All such methods also stream their responses.
 async fn stream_in(grpc: Router, method: Arc<Method>, request: Request) -> Result<Response, Status> {
     let (parts, body) = request.into_parts();
     let (requests, fault) = Requests::new(method.clone(), body, BODY_MAX_BYTES);
@@ -111,17 +111,17 @@ async fn stream_in(grpc: Router, method: Arc<Method>, request: Request) -> Resul
     stream_out(method, answer, Some(fault)).await
 }
 
-/// An answer of one message.
+/// Converts a response with a single message.
 async fn single_out(method: Arc<Method>, conversions: &Conversions, mut answer: Response) -> Result<Response, Status> {
     refused(&answer)?;
-    // What is kept for the answer is kept until its JSON is taken.
+    // Keep the response's memory reservation until the client has read the JSON.
     let held = answer.extensions_mut().remove::<UntilTaken>();
     let collected = Limited::new(answer.into_body(), ANSWER_MAX_BYTES).collect().await;
     let collected = collected.map_err(|error| match error.downcast_ref::<LengthLimitError>() {
         Some(_) => Status::resource_exhausted(format!(
-            "the answer has more than {ANSWER_MAX_BYTES} bytes: ask for a part of it at a time, by limit or range, or by gRPC"
+            "the response has more than {ANSWER_MAX_BYTES} bytes: request less at a time with a limit or a smaller range, or use gRPC"
         )),
-        None => Status::internal(format!("the answer broke off: {error}")),
+        None => Status::internal(format!("the response was interrupted: {error}")),
     })?;
     if let Some(status) = collected.trailers().and_then(Status::from_header_map)
         && status.code() != tonic::Code::Ok
@@ -129,20 +129,20 @@ async fn single_out(method: Arc<Method>, conversions: &Conversions, mut answer: 
         return Err(status);
     }
     let mut bytes = bytes::BytesMut::from(&collected.to_bytes()[..]);
-    let Some(message) = frame::take(&mut bytes)? else { return Err(Status::internal("the answer has no message")) };
+    let Some(message) = frame::take(&mut bytes)? else { return Err(Status::internal("the response has no message")) };
     let json = conversions.run(message.len(), move || method.show(&message)).await?;
     let mut found = answer::found(Body::from(json));
     held.map(|held| found.extensions_mut().insert(held));
     Ok(found)
 }
 
-/// An answer of a stream of messages: a line each.
+/// Converts a streaming response into one line per message.
 async fn stream_out(method: Arc<Method>, answer: Response, fault: Option<requests::Fault>) -> Result<Response, Status> {
     refused(&answer)?;
     Ok(answer::found(Body::new(Lines::new(method, answer.into_body(), fault))))
 }
 
-/// A refusal that comes in place of an answer.
+/// Returns the error of a response that has a failure status in its headers.
 fn refused(answer: &Response) -> Result<(), Status> {
     match Status::from_header_map(answer.headers()) {
         Some(status) if status.code() != tonic::Code::Ok => Err(status),
@@ -150,12 +150,12 @@ fn refused(answer: &Response) -> Result<(), Status> {
     }
 }
 
-/// A message from its bytes.
 fn decode(descriptor: prost_reflect::MessageDescriptor, bytes: &[u8]) -> Result<DynamicMessage, Status> {
     DynamicMessage::decode(descriptor, bytes).map_err(|error| Status::internal(error.to_string()))
 }
 
-/// A message's bytes.
 fn encode(message: &DynamicMessage) -> Vec<u8> {
     message.encode_to_vec()
 }
+
+//~ ANSWER_MAX_BYTES>RESPONSE_MAX_BYTES asked>parser refused>check_status held>reservation found>json_response single_in>unary_request stream_in>streaming_request single_out>unary_response stream_out>streaming_response

@@ -1,19 +1,19 @@
-//! Cuts a stream of JSON objects, with white space between them or nothing, into single ones.
+//! Splits a byte stream into JSON objects, which may be separated by whitespace.
 
 use bytes::BytesMut;
 
-/// What has come and is not a whole object yet.
+/// Buffers input until it contains a complete object.
 #[derive(Debug, Default)]
 pub(super) struct Objects {
     bytes: BytesMut,
-    /// How much of it was looked at.
+    /// How many bytes of the buffer have been scanned.
     seen: usize,
     depth: usize,
     in_string: bool,
     escaped: bool,
 }
 
-/// Something else than an object.
+/// The input contains something other than a JSON object.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct NoObject;
 
@@ -22,17 +22,17 @@ impl Objects {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Bytes that wait.
+    /// The number of buffered bytes.
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Whether an object has begun.
+    /// Whether the buffer holds an incomplete object.
     pub(super) fn is_inside(&self) -> bool {
         self.depth > 0
     }
 
-    /// The next whole object.
+    /// Removes and returns the next complete object.
     pub(super) fn take(&mut self) -> Result<Option<BytesMut>, NoObject> {
         while let Some(byte) = self.bytes.get(self.seen).copied() {
             if self.depth == 0 && byte.is_ascii_whitespace() {
@@ -51,7 +51,7 @@ impl Objects {
         Ok(None)
     }
 
-    /// Whether an object ends with this byte.
+    /// Scans one byte. Returns whether it ends a top-level object.
     fn look(&mut self, byte: u8) -> bool {
         match byte {
             _ if self.escaped => self.escaped = false,
@@ -103,3 +103,5 @@ mod tests {
         assert_eq!(all(&[b" \n"]), Ok(vec![]));
     }
 }
+
+//~ Objects>ObjectSplitter NoObject>NotAnObject seen>scanned look>scan pieces>chunks piece>chunk objects_are_told_apart_however_they_are_cut>objects_are_split_at_any_chunk_boundary what_is_no_object_is_refused>non_objects_are_rejected

@@ -1,7 +1,8 @@
-//! etcd's paths, each with the method that it calls
-//! (<https://etcd.io/docs/v3.5/dev-guide/apispec/swagger/rpc.swagger.json>, and those of Lock and Election).
+//! Maps etcd's gateway paths to gRPC methods. The paths are those in
+//! <https://etcd.io/docs/v3.5/dev-guide/apispec/swagger/rpc.swagger.json>, plus those of the Lock and Election
+//! services.
 
-/// Path behind `/v3/`, and method.
+/// Each path below `/v3/`, with its gRPC method.
 pub(super) const PATHS: [(&str, &str); 51] = [
     ("kv/range", "etcdserverpb.KV/Range"),
     ("kv/put", "etcdserverpb.KV/Put"),
@@ -14,7 +15,7 @@ pub(super) const PATHS: [(&str, &str); 51] = [
     ("lease/keepalive", "etcdserverpb.Lease/LeaseKeepAlive"),
     ("lease/timetolive", "etcdserverpb.Lease/LeaseTimeToLive"),
     ("lease/leases", "etcdserverpb.Lease/LeaseLeases"),
-    // As they were called before 3.3.
+    // The paths before etcd 3.3.
     ("kv/lease/revoke", "etcdserverpb.Lease/LeaseRevoke"),
     ("kv/lease/timetolive", "etcdserverpb.Lease/LeaseTimeToLive"),
     ("kv/lease/leases", "etcdserverpb.Lease/LeaseLeases"),
@@ -78,9 +79,11 @@ mod tests {
         for service in etcds {
             for method in service.methods() {
                 let name = format!("{}/{}", service.full_name(), method.name());
-                // etcd has none for the hash of its file.
+                // etcd has no gateway path for `Hash`.
                 assert!(named.contains(name.as_str()) || name == "etcdserverpb.Maintenance/Hash", "{name}");
             }
         }
     }
 }
+
+//~ etcds>etcd_services every_method_of_etcds_has_a_path>every_etcd_method_has_a_path

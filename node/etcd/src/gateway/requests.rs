@@ -1,4 +1,4 @@
-//! A request's body of JSON objects as a stream of gRPC messages.
+//! Converts a request body of JSON objects into a stream of gRPC messages.
 
 use std::{
     pin::Pin,
@@ -13,10 +13,10 @@ use tonic::Status;
 
 use super::{frame, method::Method, objects::Objects};
 
-/// Why the stream ended before its end, for who writes the answer.
+/// The error that aborted the request stream, shared with the response body so that the client learns of it.
 pub(super) type Fault = Arc<OnceLock<Status>>;
 
-/// A stream of messages.
+/// A gRPC request body built from JSON objects.
 pub(super) struct Requests {
     method: Arc<Method>,
     body: Body,
@@ -27,7 +27,7 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// The messages of `body`, of which each may have `most` bytes as JSON.
+    /// Converts `body`, in which each JSON object may have up to `bytes_max` bytes.
     pub(super) fn new(method: Arc<Method>, body: Body, most: usize) -> (Self, Fault) {
         let fault = Fault::default();
         (Self { method, body, objects: Objects::default(), most, fault: fault.clone(), ended: false }, fault)
@@ -50,7 +50,8 @@ impl HttpBody for Requests {
     type Data = Bytes;
     type Error = Status;
 
-    /// Breaks off where it cannot go on, so that the call ends; `fault` says why, since the service may not.
+    /// Fails on invalid input, which ends the call. The error is also stored in `fault`, because the service may not
+    /// report it.
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         loop {
             match self.next() {
@@ -58,7 +59,7 @@ impl HttpBody for Requests {
                 Ok(None) if self.ended => return Poll::Ready(None),
                 Ok(None) => {}
                 Err(status) => {
-                    // Only the first reason counts.
+                    // Keep only the first error.
                     let _first = self.fault.set(status.clone());
                     self.ended = true;
                     return Poll::Ready(Some(Err(status)));
@@ -70,9 +71,11 @@ impl HttpBody for Requests {
                         self.objects.add(&data);
                     }
                 }
-                // A client that breaks off has nobody to be told.
+                // The client has disconnected, so there is no one to report an error to.
                 Some(Err(_)) | None => self.ended = true,
             }
         }
     }
 }
+
+//~ most>bytes_max Requests>RequestStream

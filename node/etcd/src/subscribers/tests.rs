@@ -20,7 +20,7 @@ fn listen(ear: &mut Subscriber, id: i64, key: &str, end: &str) {
     ear.listen(id, &Bytes::copy_from_slice(key.as_bytes()), &Bytes::copy_from_slice(end.as_bytes()));
 }
 
-/// One event woke each of 20,000 streams, whatever they watched.
+/// One event must not wake all of 20,000 streams, regardless of what they watch.
 #[tokio::test]
 async fn who_is_not_concerned_is_not_told_and_misses_nothing() {
     let ears = Arc::new(Subscribers::default());
@@ -30,7 +30,7 @@ async fn who_is_not_concerned_is_not_told_and_misses_nothing() {
     listen(&mut other, 1, "c", "");
     ears.tell(vec![change(&["a", "b/x", "d"], 5)]).await;
     assert!(timeout(LIMIT, one.rung()).await.is_ok());
-    assert!(timeout(Duration::ZERO, other.rung()).await.is_err(), "it has not been rung");
+    assert!(timeout(Duration::ZERO, other.rung()).await.is_err(), "the other subscriber is not woken");
     let (heard, nothing) = (one.take(), other.take());
     assert_eq!((heard.notices[0].ids.clone(), heard.missed, heard.through), ([7, 8].into(), None, 5));
     assert_eq!((nothing.notices.len(), nothing.missed, nothing.through), (0, None, 5));
@@ -46,7 +46,7 @@ async fn who_takes_nothing_keeps_a_bounded_amount_and_learns_what_it_missed() {
     let ears = Arc::new(Subscribers::default());
     let mut ear = ears.hang(None);
     listen(&mut ear, 0, "a", "");
-    let first = i64::try_from(HUB_BATCHES).expect("few");
+    let first = i64::try_from(HUB_BATCHES).expect("the limit fits an i64");
     for revision in 0..first + 50 {
         ears.tell(vec![change(&["a"], revision)]).await;
     }
@@ -57,8 +57,7 @@ async fn who_takes_nothing_keeps_a_bounded_amount_and_learns_what_it_missed() {
     assert_eq!((news.from(), news.missed), (Some(900), Some(900)), "anything may have changed");
 }
 
-/// Each key that went was looked up for each who watched them all: a thousand watches and a range of ten thousand keys that was
-/// deleted took half a gigabyte, ten thousand watches the node.
+/// With one match per key and watch, deleting ten thousand keys under a thousand watches would take half a gigabyte.
 #[tokio::test]
 async fn many_changes_concern_many_once() {
     let ears = Arc::new(Subscribers::default());
@@ -69,14 +68,14 @@ async fn many_changes_concern_many_once() {
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
     let mut found = Vec::new();
     let batch = change(&keys, 5);
-    ears.hung().index.find(&sorted(batch.keys.as_ref().expect("they are few enough")), &mut found);
+    ears.hung().index.find(&sorted(batch.keys.as_ref().expect("the batch lists its keys")), &mut found);
     assert_eq!(found.len(), 5_000);
     ears.tell(vec![batch]).await;
     let heard = ear.take();
     assert_eq!((heard.notices.len(), heard.notices[0].ids.len()), (1, 5_000));
 }
 
-/// Streams whose clients read nothing kept a notice of each of 256 batches for each watch.
+/// Otherwise streams whose clients do not read would keep 256 notices for every watch.
 #[tokio::test]
 async fn what_nobody_takes_is_bounded_in_all_and_counts_no_more_when_its_ear_is_gone() {
     let ears = Arc::new(Subscribers::default());
@@ -90,7 +89,7 @@ async fn what_nobody_takes_is_bounded_in_all_and_counts_no_more_when_its_ear_is_
     let kept = ears.untaken.load(Ordering::Relaxed);
     assert!((NOTICES_MAX..NOTICES_MAX + 1_000).contains(&kept), "{kept}");
     let news = deaf[0].take();
-    assert!(news.missed.is_some() && news.through == 79, "it reads the rest from the store");
+    assert!(news.missed.is_some() && news.through == 79, "the rest must be read from the store");
     drop(deaf);
     assert_eq!(ears.untaken.load(Ordering::Relaxed), 0);
 }
@@ -102,7 +101,7 @@ async fn all_who_are_concerned_hear_of_it_those_of_a_connection_together() {
     let at = |port| Some(SocketAddr::from(([127, 0, 0, 1], port)));
     let waiting = Arc::new(AtomicUsize::new(0));
     for number in 0..300_u16 {
-        // As a client that takes its connections by turns.
+        // Simulate a client that uses its connections round-robin.
         let (connection, sender, waiting) = (number % 3, sender.clone(), waiting.clone());
         let mut ear = ears.hang(at(connection));
         listen(&mut ear, 0, "\0", "\0");
@@ -123,8 +122,12 @@ async fn all_who_are_concerned_hear_of_it_those_of_a_connection_together() {
         ears.tell(vec![change(&["x"], revision)]).await;
         let mut order = Vec::new();
         while order.len() < 300 {
-            order.push(timeout(LIMIT, heard.recv()).await.expect("all are rung").expect("they live"));
+            order.push(
+                timeout(LIMIT, heard.recv()).await.expect("all subscribers are woken").expect("the tasks are alive"),
+            );
         }
         assert!(order.is_sorted(), "{order:?}");
     }
 }
+
+//~ LIMIT>TIMEOUT ear>subscriber ears>subscribers deaf>stalled heard>received news>updates who_is_not_concerned_is_not_told_and_misses_nothing>only_matching_subscribers_are_notified who_takes_nothing_keeps_a_bounded_amount_and_learns_what_it_missed>stalled_subscriber_is_bounded_and_learns_what_it_missed many_changes_concern_many_once>each_watch_matches_a_batch_once what_nobody_takes_is_bounded_in_all_and_counts_no_more_when_its_ear_is_gone>queued_notices_are_bounded_and_released_on_drop all_who_are_concerned_hear_of_it_those_of_a_connection_together>subscribers_are_woken_grouped_by_connection

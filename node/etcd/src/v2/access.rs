@@ -1,5 +1,6 @@
-//! Who may use `/v2/members` where auth is enabled: users by Basic authentication (as etcdctl's `--username` sends it), a
-//! token or a certificate. etcd's v2 API had users of its own; there is one list here.
+//! Authorises `/v2/members` requests when auth is enabled. It accepts Basic authentication (from etcdctl's
+//! `--username`), a token or a certificate.
+//! etcd kept separate users for its v2 API; autoradio uses the v3 users for both.
 
 use std::net::IpAddr;
 
@@ -14,12 +15,12 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use super::answer::Error;
 use crate::context::Context;
 
-/// What etcd's v2 API says to who may not.
+/// The v2 API's error for an unauthorised caller.
 fn insufficient() -> Error {
     Error::new(StatusCode::UNAUTHORIZED, "Insufficient credentials")
 }
 
-/// What a request says of who asks.
+/// The credentials that a v2 request presents.
 pub(super) struct Given {
     asker: Asker,
     basic: Option<(String, String)>,
@@ -33,7 +34,7 @@ impl Given {
         Self { asker: Asker::from_parts(request.extensions(), request.headers()), basic, from }
     }
 
-    /// Who asks, if they may.
+    /// Returns the caller if it has `access`.
     pub(super) async fn check(self, context: &Context, access: Access<'_>) -> Result<Asker, Error> {
         if !context.raft.read(autoradio_machine::Machine::auth_enabled) {
             return Ok(self.asker);
@@ -69,3 +70,5 @@ mod tests {
         }
     }
 }
+
+//~ Given>RequestCredentials asker>requester

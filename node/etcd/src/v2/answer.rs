@@ -1,4 +1,4 @@
-//! The forms of answers: JSON, and errors as etcd 3.4's `httptypes.HTTPError` writes them.
+//! The v2 API's responses. Errors have the format of etcd 3.4's `httptypes.HTTPError`.
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{Refusal, hex_id};
@@ -26,7 +26,7 @@ impl Error {
         Self { code, message: message.into() }
     }
 
-    /// No member has that id, or what stands there is no id.
+    /// The id is malformed or belongs to no member.
     pub(super) fn no_member(id: &str) -> Self {
         Self::new(StatusCode::NOT_FOUND, format!("No such member: {id}"))
     }
@@ -39,7 +39,7 @@ impl IntoResponse for Error {
 }
 
 impl From<&RaftError> for Error {
-    /// etcd has no other words for what is not the request's fault; its clients take them for “no leader”.
+    /// etcd reports every server-side failure as "Internal Server Error", which its clients interpret as "no leader".
     fn from(error: &RaftError) -> Self {
         match error.refusal() {
             Some(Refusal::PeerUrlsExist) => Self::new(StatusCode::CONFLICT, "membership: peerURL exists"),
@@ -48,21 +48,21 @@ impl From<&RaftError> for Error {
                 Self::new(StatusCode::BAD_REQUEST, refusal.to_string())
             }
             _ => {
-                tracing::warn!(%error, "a request of etcd's v2 API could not be carried out");
+                tracing::warn!(%error, "an etcd v2 API request failed");
                 Self::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error")
             }
         }
     }
 }
 
-/// On each answer about members.
+/// Adds the cluster id header, which every `/v2/members` response has.
 pub(super) async fn with_cluster_id(State(context): State<Context>, mut response: Response) -> Response {
     let id = HeaderValue::try_from(hex_id(context.raft.cluster_id())).expect("hex digits are a header value");
     response.headers_mut().insert(CLUSTER_ID, id);
     response
 }
 
-/// Another method on a path that has one only.
+/// The response to any other method on a GET-only path.
 pub(super) async fn only_get() -> Response {
     not_allowed("GET")
 }

@@ -1,8 +1,8 @@
-//! Times as Go writes them: `1h2m3.45s`.
+//! Formats durations as Go does: `1h2m3.45s`.
 
 use std::{fmt::Write as _, time::Duration};
 
-/// A duration as Go's `Duration.String` writes it, from a second on; below, in fractions of a second.
+/// Matches Go's `Duration.String` from one second up. Shorter durations are written as fractions of a second.
 pub(super) fn go(duration: Duration) -> String {
     let whole = duration.as_secs();
     let (hours, minutes, seconds) = (whole / 3_600, whole / 60 % 60, whole % 60);
@@ -33,3 +33,5 @@ mod tests {
         }
     }
 }
+
+//~ go>format_go they_read_as_gos>format_matches_go

@@ -1,5 +1,6 @@
-//! `/v2/members`: etcd 3.4's `members_api.md`. A member that is added here is not counted in the quorum before it has
-//! started: the reconciler brings it into the consensus when it is heard of.
+//! `/v2/members`, as in etcd 3.4's `members_api.md`.
+//! An added member does not count towards the quorum until it has started. The reconciler adds it to Raft after its
+//! first report.
 
 use autoradio_cluster::caller::Asker;
 use autoradio_machine::{
@@ -20,7 +21,7 @@ use super::{
 };
 use crate::context::Context;
 
-/// A list of a few URLs is far smaller.
+/// A list of a few URLs is far smaller than this.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 const METHODS: &str = "GET,POST,DELETE,PUT";
@@ -37,12 +38,12 @@ pub(super) async fn all(State(context): State<Context>, request: Request) -> Res
     }
 }
 
-/// `/v2/members/ID`: PUT changes the peer URLs, DELETE removes; GET knows `leader` only.
+/// `/v2/members/ID`: PUT changes the peer URLs, and DELETE removes the member. GET supports only the id `leader`.
 pub(super) async fn one(State(context): State<Context>, Path(id): Path<String>, request: Request) -> Response {
     let done = match *request.method() {
         Method::GET if id == "leader" => return leader(&context).into_response(),
         Method::GET => Err(Error::new(StatusCode::NOT_FOUND, "Not found")),
-        // etcd does not look at what follows the path.
+        // etcd ignores the id in a POST.
         Method::POST => return add(&context, request).await,
         Method::PUT => update(&context, &id, request).await,
         Method::DELETE => remove(&context, &id, Given::of(&request)).await,
@@ -51,11 +52,11 @@ pub(super) async fn one(State(context): State<Context>, Path(id): Path<String>, 
     done.map_or_else(IntoResponse::into_response, |()| StatusCode::NO_CONTENT.into_response())
 }
 
-/// A member as etcd shows it, in its order of fields.
+/// A member in etcd's JSON format and field order.
 #[derive(serde::Serialize)]
 struct Shown {
     id: String,
-    /// Empty until it has started.
+    /// Empty until the member has started.
     name: String,
     #[serde(rename = "peerURLs")]
     peer_urls: Vec<String>,
@@ -77,7 +78,7 @@ struct List {
     members: Vec<Shown>,
 }
 
-/// All members by id, as this node knows them: etcd does not ask the leader either.
+/// The local member list, ordered by id. etcd does not consult the leader either.
 fn list(context: &Context) -> Json<List> {
     Json(List { members: context.raft.catalog().members.values().map(|member| shown(member)).collect() })
 }
@@ -104,7 +105,7 @@ async fn added(context: &Context, request: Request) -> Result<Member, Error> {
     match proposed.response {
         Answer::Member(member) => Ok(member),
         other => {
-            tracing::error!(?other, "adding a member was answered with something else");
+            tracing::error!(?other, "unexpected response to adding a member");
             Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error"))
         }
     }
@@ -133,7 +134,7 @@ async fn change(context: &Context, asker: &Asker, id: NodeId, text: &str, comman
     match context.raft.propose_as(asker, command).await {
         Ok(_) => Ok(()),
         Err(error) if matches!(error.refusal(), Some(Refusal::MemberNotFound)) => {
-            // A member that another one removed a moment ago may not be known as such here yet; then it is unknown.
+            // If this node has not applied a very recent removal yet, the member is reported as unknown instead.
             if removes && context.raft.read(|machine| machine.was_removed(id)) {
                 return Err(Error::new(StatusCode::GONE, format!("Member permanently removed: {text}")));
             }
@@ -143,7 +144,7 @@ async fn change(context: &Context, asker: &Asker, id: NodeId, text: &str, comman
     }
 }
 
-/// An id is hex, without a sign.
+/// Parses a member id: hex digits without a sign.
 fn parse(text: &str) -> Result<NodeId, Error> {
     let is_hex = text.bytes().all(|byte| byte.is_ascii_hexdigit());
     NodeId::from_str_radix(text, 16).ok().filter(|_| is_hex).ok_or_else(|| Error::no_member(text))
@@ -156,10 +157,11 @@ async fn peer_urls(request: Request) -> Result<Vec<String>, Error> {
     urls::from_body(&body).map_err(|reason| Error::new(StatusCode::BAD_REQUEST, reason))
 }
 
-/// JSON only, said so: a web page of another site cannot send that to this port without being asked first.
+/// Requires the JSON content type. Browsers send it cross-site only after a CORS preflight, so this blocks forged
+/// requests.
 fn check_type(headers: &HeaderMap) -> Result<(), Error> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-    // Parameters, as `; charset=utf-8`, do no harm.
+    // Parameters such as `; charset=utf-8` are ignored.
     if kind.split(';').next().is_some_and(|kind| kind.trim() == "application/json") {
         return Ok(());
     }
@@ -198,3 +200,5 @@ mod tests {
         assert_eq!(text, r#"{"id":"ab","name":"","peerURLs":["http://a:1"],"clientURLs":[]}"#);
     }
 }
+
+//~ asker>requester Shown>MemberJson shown>to_json added>try_add given>credentials during>during_election json_is_told_with_or_without_its_charset>json_type_is_accepted_with_or_without_charset

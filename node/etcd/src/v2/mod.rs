@@ -1,5 +1,6 @@
-//! What `ETCDCTL_API=2` and old scripts need of etcd's v2 API on the client port: members and statistics (etcd 3.4's
-//! documents `members_api.md` and `v2/api.md`). There is no v2 key store. Answers were compared with etcd 3.4's.
+//! The parts of etcd's v2 API that `ETCDCTL_API=2` and old scripts need: members and statistics. There is no v2 key
+//! store.
+//! It follows etcd 3.4's `members_api.md` and `v2/api.md`, and the responses were compared with those of etcd 3.4.
 
 mod access;
 mod answer;
@@ -18,7 +19,7 @@ use axum::{
 
 use crate::context::Context;
 
-/// The v2 API's paths.
+/// The routes of the v2 API.
 pub fn router(context: Context) -> Router {
     let id = any(members::one);
     Router::new()
@@ -33,7 +34,7 @@ pub fn router(context: Context) -> Router {
         .with_state(context)
 }
 
-/// Where all members' clients reach them, as etcd's first clients asked for it.
+/// Lists the client URLs of all members, for the earliest etcd clients.
 async fn machines(State(context): State<Context>) -> Response {
     let catalog = context.raft.catalog();
     let urls: Vec<&str> = catalog.members.values().flat_map(|m| m.client_urls.iter().map(String::as_str)).collect();

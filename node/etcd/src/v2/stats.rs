@@ -1,5 +1,6 @@
-//! `/v2/stats/*`: who leads since when, and the counts of a v2 key store that nobody can use here, so that they are all
-//! 0 as those of an etcd that is used through v3 alone. Delays between members are in `/metrics`, not here.
+//! `/v2/stats/*`: the leader, and the counters of the v2 key store.
+//! The counters are always 0, as in an etcd that is used only through v3. Latencies between members are in `/metrics`
+//! instead.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 use super::{answer::Error, duration};
 use crate::context::Context;
 
-/// The counters of etcd's v2 store, in its order.
+/// The counters of etcd's v2 store, in etcd's order.
 const STORE: [&str; 16] = [
     "getsSuccess",
     "getsFail",
@@ -57,7 +58,7 @@ struct LeaderInfo {
     start_time: String,
 }
 
-/// This node and its leader. How long that one leads is not kept: the node's own start stands for it.
+/// Describes this node and its leader. The leader's uptime is not tracked, so this node's uptime is reported instead.
 pub(super) async fn own(State(context): State<Context>) -> Json<Own> {
     let status = context.raft.status();
     let state = match status.role {
@@ -92,7 +93,7 @@ struct Leading {
     followers: BTreeMap<String, Value>,
 }
 
-/// The leader's followers; refused by others, as by etcd.
+/// Lists the leader's followers. As in etcd, other nodes reject the request.
 pub(super) async fn leader(State(context): State<Context>) -> Response {
     let status = context.raft.status();
     if status.role != Role::Leader {
@@ -106,3 +107,5 @@ pub(super) async fn leader(State(context): State<Context>) -> Response {
     let followers = others.map(|id| (hex_id(*id), unknown.clone())).collect();
     Json(Leading { leader: hex_id(status.node_id), followers }).into_response()
 }
+
+//~ Own>SelfStats own>self_stats Leading>LeaderStats

@@ -1,4 +1,4 @@
-//! Peer URLs of a request, checked as etcd's `types.NewURLs` does and refused in its words.
+//! Validates the peer URLs in a request, with the rules and error messages of etcd's `types.NewURLs`.
 
 /// The body of POST and PUT.
 #[derive(Debug, serde::Deserialize)]
@@ -7,10 +7,10 @@ struct Body {
     peer_urls: Vec<String>,
 }
 
-/// The peer URLs of a body, sorted.
+/// Parses the peer URLs in a request body and sorts them.
 ///
 /// # Errors
-/// What is wrong, in etcd's words where it has some.
+/// A message in etcd's wording, where etcd has one.
 pub(super) fn from_body(body: &[u8]) -> Result<Vec<String>, String> {
     let Body { peer_urls } = serde_json::from_slice(body)
         .map_err(|error| if error.is_eof() { "unexpected end of JSON input".into() } else { error.to_string() })?;
@@ -67,3 +67,5 @@ mod tests {
         assert!(parse("xx").is_err());
     }
 }
+
+//~ refusals_are_etcds>errors_match_etcd
