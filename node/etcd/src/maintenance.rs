@@ -142,7 +142,7 @@ impl Maintenance for MaintenanceService {
 
     async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
         self.permit(&request, Access::Root).await?;
-        Err(Status::unimplemented("autoradio does not support etcd's downgrade API; see docs/upgrades.md"))
+        Err(Status::unimplemented("autoradio does not support etcd's downgrade API; see docs/operating/upgrades.md"))
     }
 }
 

@@ -69,7 +69,7 @@ async fn without_a_majority_changes_are_refused_and_reads_of_the_view_go_on() {
     let put = autoradio_machine::PutRequest { key: "k".into(), ..Default::default() };
     let error = context.raft.propose(Command::Put(put)).await.unwrap_err();
     let error = error.to_string();
-    assert!(error.contains("majority") || error.contains("could not be asked"), "{error}");
+    assert!(error.contains("majority") || error.contains("the request to the leader"), "{error}");
     eventually("the view says so", async || (!context.view.now().quorum).then_some(())).await;
     assert_eq!(context.view.now().catalog.members.len(), 3);
     cluster.shutdown().await;

@@ -169,7 +169,7 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
         Envelope::new(&me, node_id),
     );
     let hand_over = peer.hand_over(HandOverRequest {}).await.unwrap_err();
-    assert!(hand_over.code() == Code::PermissionDenied && hand_over.message().contains("no voter"), "{hand_over}");
+    assert!(hand_over.code() == Code::PermissionDenied && hand_over.message().contains("not a voter"), "{hand_over}");
     let proof = KeyProof { cluster_id, node_id: 0, public_key: key.public_key_raw() };
     let for_another = CertifyRequest {
         node_id,

@@ -94,7 +94,7 @@ async fn each_token_that_is_no_good_has_its_own_words() {
     let context = node0.context();
     let other = JoinToken::create(Authority::create(9).unwrap().certificate()).unwrap();
     let text = refusal(&one, &two, other).await;
-    assert!(text.contains("of another cluster") && text.contains("nothing was said"), "{text}");
+    assert!(text.contains("belongs to another cluster") && text.contains("request was not sent"), "{text}");
     let unknown = JoinToken::create(context.peers.keyring().credentials().unwrap().ca()).unwrap();
     let text = refusal(&one, &two, unknown).await;
     assert!(text.contains("knows no such join token") && text.contains("radioctl token create"), "{text}");
@@ -109,7 +109,7 @@ async fn each_token_that_is_no_good_has_its_own_words() {
     // Without TLS, to a cluster that has it.
     let plain = Start::Join(one.peer_urls[0].replace("https", "http"));
     let text = Node::start_as(two.clone(), plain).await.err().unwrap().to_string();
-    assert!(text.contains("speaks TLS") && text.contains("radioctl token create"), "{text}");
+    assert!(text.contains("requires TLS") && text.contains("radioctl token create"), "{text}");
     node0.stop().await;
 }
 
@@ -167,16 +167,16 @@ async fn nobody_calls_without_the_right_certificate() {
     assert!(call(&one, &right, 7, cluster, id).await.is_ok());
     let lie = call(&one, &right, id, cluster, id).await.unwrap_err();
     assert_eq!(lie.code(), Code::PermissionDenied, "{lie}");
-    assert!(lie.message().contains("the certificate is of"), "{lie}");
+    assert!(lie.message().contains("the certificate belongs to"), "{lie}");
 
     // The other side must be the node that is meant.
     let elsewhere = call(&one, &right, 7, cluster, 0xbeef).await.unwrap_err();
-    assert!(format!("{elsewhere:?}").contains("was meant"), "{elsewhere:?}");
+    assert!(format!("{elsewhere:?}").contains("was expected"), "{elsewhere:?}");
 
     // Another CA with the same names: neither side believes the other.
     let foreign = keyring(dir.path(), &Authority::create(cluster).unwrap(), name(7));
     let unknown = call(&one, &foreign, 7, cluster, id).await.unwrap_err();
-    assert!(format!("{unknown:?}").contains("not of this cluster's CA"), "{unknown:?}");
+    assert!(format!("{unknown:?}").contains("not issued by this cluster's CA"), "{unknown:?}");
     // Of this CA, with the name of a node of another cluster: the CA gives none.
     assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFE).is_err());
     // One that has ended.

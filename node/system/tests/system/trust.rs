@@ -101,7 +101,7 @@ fn strangers_are_refused(cluster: &Cluster) {
     }
     let (code, said) = call_peer(cluster, "Join/Join", None);
     assert!(code == 0 && !refused("grpc-status: 16", &said), "joining is asked without one: {code} {said}");
-    cluster.wait_log(1, "a connection to the peers' port was refused");
+    cluster.wait_log(1, "rejected a connection to the peer port");
     cluster.wait_log(1, "has the certificate of");
 }
 

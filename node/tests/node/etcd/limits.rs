@@ -100,7 +100,7 @@ async fn what_takes_long_to_read_is_answered_as_what_does_not() {
     let found = call(at, "/v3/kv/range", r#"{"key":"aw==","range_end":"bA=="}"#).await;
     assert_eq!((found.code, &found.json()["count"]), (200, &"10800".into()));
     let refused = call(at, "/v3/kv/range", r#"{"key":"aw==","range_end":"bQ=="}"#).await;
-    assert!(refused.code == 429 && refused.body.contains("by limit or range"), "{}", refused.body);
+    assert!(refused.code == 429 && refused.body.contains("with a limit or a smaller range"), "{}", refused.body);
     cluster.shutdown().await;
 }
 
