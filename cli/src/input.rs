@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 
 use crate::error::CliError;
 

@@ -5,8 +5,8 @@ use std::{
     path::Path,
 };
 
-use autoradio_process::input;
 use autoradio_proto::etcd::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
+use autoradio_runtime::input;
 use tonic::{
     Code, Request, Response, Status,
     metadata::{Ascii, MetadataValue},

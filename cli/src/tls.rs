@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use autoradio_air::{Reporter, onair::OnAir};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
-use autoradio_policy::bandwidth::Limit;
-use autoradio_process::connection_limits::Fair;
-use autoradio_process::supervisor::Lasting;
+use autoradio_events::Reporter;
+use autoradio_placement::bandwidth::Limit;
+use autoradio_runtime::{connection_limits::Fair, supervisor::Lasting};
+use autoradio_sources::FallbackFiller;
+use autoradio_stream::{Fabric, logs::OnAir, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -26,8 +27,10 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
-    /// What sources and listeners meet.
-    pub air: autoradio_air::Context,
+    /// The HTTP server, which also holds the mount logs.
+    pub http: autoradio_http::Context,
+    /// Relays, fallbacks and transcoders.
+    pub sources: autoradio_sources::Context,
     /// What etcd's clients meet.
     pub etcd: autoradio_etcd::Context,
     /// The certificate for HTTPS.
@@ -49,7 +52,6 @@ impl Context {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
         let lasting = Lasting::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
         let peers = raft.peers().clone();
-        let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
         let https = autoradio_https::Context {
             raft: raft.clone(),
             view: view.clone(),
@@ -57,29 +59,19 @@ impl Context {
             certificate: PublicCertificate::default(),
             problems: autoradio_https::Problems::default(),
         };
-        let air = autoradio_air::Context {
-            config: Arc::new(config.air()),
-            certificate: https.certificate.clone(),
-            https_ports: autoradio_air::HttpsPorts::default(),
+        let stream = autoradio_stream::Context {
+            data_dir: config.data_dir.clone(),
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
             on_air: OnAir::default(),
-            handover: Arc::default(),
-            listener_places: Fair::new(usize::try_from(config.air().max_clients).unwrap_or(usize::MAX)),
-            bandwidth: autoradio_air::Bandwidth::new(Limit {
-                mbit_per_s: config.bwlimit_mbit_per_s,
-                is_guess: config.detected.bwlimit_is_guess,
-            }),
-            hls: autoradio_air::HlsListeners::default(),
-            transcoders: autoradio_air::Transcoders::default(),
-            rendition_formats: autoradio_air::RenditionFormats::default(),
-            metrics: metrics.air.clone(),
-            reporter: Arc::new(Reporter::new(config.name.clone(), metrics.air.clone(), plain_addresses)),
+            metrics: metrics.stream.clone(),
             stop: stop.clone(),
             tasks: tasks.clone(),
             lasting: lasting.clone(),
         };
+        let sources = sources_context(&config, &stream, &metrics);
+        let http = http_context(&config, stream, &sources, &https, &metrics);
         let etcd = autoradio_etcd::Context {
             config: Arc::new(config.etcd()),
             raft: raft.clone(),
@@ -90,6 +82,61 @@ impl Context {
             stop: stop.clone(),
             tasks: tasks.clone(),
         };
-        Self { config, raft, view, peers, air, etcd, https, metrics, stop, tasks, lasting }
+        Self { config, raft, view, peers, http, sources, etcd, https, metrics, stop, tasks, lasting }
+    }
+}
+
+fn sources_context(
+    config: &Config,
+    stream: &autoradio_stream::Context,
+    metrics: &Metrics,
+) -> autoradio_sources::Context {
+    autoradio_sources::Context {
+        config: Arc::new(config.sources()),
+        raft: stream.raft.clone(),
+        view: stream.view.clone(),
+        peers: stream.peers.clone(),
+        on_air: stream.on_air.clone(),
+        transcoders: autoradio_sources::Transcoders::default(),
+        rendition_formats: autoradio_sources::RenditionFormats::default(),
+        problems: metrics.stream.problems.clone(),
+        metrics: metrics.sources.clone(),
+        tasks: stream.tasks.clone(),
+        lasting: stream.lasting.clone(),
+    }
+}
+
+fn http_context(
+    config: &Config,
+    stream: autoradio_stream::Context,
+    sources: &autoradio_sources::Context,
+    https: &autoradio_https::Context,
+    metrics: &Metrics,
+) -> autoradio_http::Context {
+    let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
+    let (replication, filler) = (Fabric::new(stream.clone()), FallbackFiller(sources.clone()));
+    autoradio_http::Context {
+        config: Arc::new(config.http()),
+        claims: Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler)),
+        certificate: https.certificate.clone(),
+        https_ports: autoradio_http::HttpsPorts::default(),
+        handover: Arc::default(),
+        listener_places: Fair::new(usize::try_from(config.max_clients).unwrap_or(usize::MAX)),
+        bandwidth: autoradio_http::Bandwidth::new(Limit {
+            mbit_per_s: config.bwlimit_mbit_per_s,
+            is_guess: config.detected.bwlimit_is_guess,
+        }),
+        hls: autoradio_http::HlsListeners::default(),
+        transcoders: sources.transcoders.clone(),
+        icecast_state: metrics.icecast.icecast.clone(),
+        metrics: metrics.http.clone(),
+        reporter: Arc::new(Reporter::new(config.name.clone(), metrics.events.clone(), plain_addresses)),
+        raft: stream.raft,
+        view: stream.view,
+        peers: stream.peers,
+        on_air: stream.on_air,
+        stop: stream.stop,
+        tasks: stream.tasks,
+        lasting: stream.lasting,
     }
 }

@@ -23,7 +23,7 @@ const USAGE_ERROR: u8 = 2;
 /// The program `autoradio-node`.
 #[must_use]
 pub fn main() -> ExitCode {
-    if let Err(error) = autoradio_process::inherited::adopt() {
+    if let Err(error) = autoradio_runtime::inherited::adopt() {
         log::say(format_args!("the descriptors that LISTEN_FDS tells of cannot be taken: {error}; see who sets it"));
         return ExitCode::FAILURE;
     }

@@ -7,9 +7,9 @@ use autoradio_cluster::{
     tls,
     trust::now_ms,
 };
-use autoradio_policy::doctor::{Certificate, Examination, Probe, Service, probes};
-use autoradio_process::{input, open_files::Places};
+use autoradio_placement::doctor::{Certificate, Examination, Probe, Service, probes};
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
+use autoradio_runtime::{input, open_files::Places};
 use futures_util::{StreamExt, future::join_all};
 use rustix::process::{Resource, getrlimit};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
@@ -28,7 +28,7 @@ impl Inspector for Context {
     }
 
     fn events(&self) -> Announcements {
-        let events = BroadcastStream::new(self.air.reporter.events.follow()).map(|next| match next {
+        let events = BroadcastStream::new(self.http.reporter.events.follow()).map(|next| match next {
             Ok(announced) => AnnouncedEvent { json: announced.json(), missed: 0 },
             Err(Lagged(missed)) => AnnouncedEvent { json: String::new(), missed },
         });
@@ -40,7 +40,7 @@ async fn examine(context: &Context) -> Examination {
     let (asked_ms, view, space) = (now_ms(), context.view.now(), context.raft.space());
     let (ports, icecast, certificates, open_files) = tokio::join!(
         join_all(probes(&view).into_iter().map(|probe| try_port(probe, &view.settings.domain))),
-        autoradio_air::icecast_version(&context.config.icecast),
+        autoradio_icecast::icecast_version(&context.config.icecast),
         certificates(context),
         spawn_blocking(|| std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)),
     );

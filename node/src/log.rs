@@ -216,7 +216,7 @@ pub fn start(options: &Options) -> io::Result<()> {
     // Colours only where somebody looks at them.
     let lines = lines.log_internal_errors(true).with_ansi(io::stderr().is_terminal());
     match options.log_format {
-        LogFormat::Text if !autoradio_process::socket_unit::is_expected() => log.with(lines).init(),
+        LogFormat::Text if !autoradio_runtime::socket_unit::is_expected() => log.with(lines).init(),
         LogFormat::Text | LogFormat::Journal => log.with(lines.without_time().with_ansi(false)).init(),
         LogFormat::Json => log.with(lines.with_ansi(false).event_format(json::Objects)).init(),
     }

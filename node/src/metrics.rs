@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use autoradio_process::{hardware, uptime::Life};
+use autoradio_runtime::{hardware, uptime::Life};
 use prometheus_client::{
     encoding::text::{encode_eof, encode_registry},
     metrics::counter::Counter,
@@ -18,8 +18,16 @@ use crate::rate::RateMeter;
 #[derive(Debug)]
 pub struct Metrics {
     registry: Mutex<Registry>,
-    /// Of sources, listeners and sound.
-    pub air: Arc<autoradio_air::Metrics>,
+    /// The metrics of mount logs and replication.
+    pub stream: Arc<autoradio_stream::Metrics>,
+    /// The metrics of the transcoders.
+    pub sources: Arc<autoradio_sources::Metrics>,
+    /// The metrics of sources and listeners.
+    pub http: Arc<autoradio_http::Metrics>,
+    /// The metrics of requests and webhooks.
+    pub events: Arc<autoradio_events::Metrics>,
+    /// The metrics of the local Icecast.
+    pub icecast: Arc<autoradio_icecast::Metrics>,
     /// Of the name server.
     pub dns: autoradio_dns::Metrics,
     /// Leaders that this node saw, one after the other.
@@ -38,7 +46,11 @@ impl Default for Metrics {
     fn default() -> Self {
         let metrics = Self {
             registry: Mutex::new(Registry::with_prefix("autoradio")),
-            air: Arc::default(),
+            stream: Arc::default(),
+            sources: Arc::default(),
+            http: Arc::default(),
+            events: Arc::default(),
+            icecast: Arc::default(),
             dns: autoradio_dns::Metrics::default(),
             leaders_seen_total: Counter::default(),
             broken_tasks_total: Counter::default(),
@@ -56,7 +68,11 @@ impl Default for Metrics {
 impl Metrics {
     fn register(&self) {
         let mut registry = self.registry.lock().expect("nothing panics while it holds the registry");
-        self.air.register(&mut registry);
+        self.http.register(&mut registry);
+        self.stream.register(&mut registry);
+        self.events.register(&mut registry);
+        self.sources.register(&mut registry);
+        self.icecast.register(&mut registry);
         self.dns.register(&mut registry);
         registry.register("raft_leaders_seen", "Leaders seen, one after the other", self.leaders_seen_total.clone());
         let help = "Tasks that broke off and were begun anew, each a bug";
@@ -71,12 +87,12 @@ impl Metrics {
     /// Bytes a second sent to listeners, over the last few calls' time.
     pub(crate) fn sent_rate(&self) -> u64 {
         let mut meter = self.sent_rate.lock().expect("nothing panics while it holds the meter");
-        meter.rate(self.life.uptime(), self.air.sent_bytes_total.get())
+        meter.rate(self.life.uptime(), self.events.sent_bytes_total.get())
     }
 
     /// The same of the audio that is sent to other nodes.
     pub(crate) fn replication_rate(&self) -> u64 {
-        let sent = self.air.fabric_sent_bytes_total.get();
+        let sent = self.stream.fabric_sent_bytes_total.get();
         self.replication_rate.lock().expect("nothing panics while it holds the meter").rate(self.life.uptime(), sent)
     }
 
@@ -120,7 +136,7 @@ mod tests {
     fn the_exposition_is_prometheus_text() {
         let metrics = Metrics::default();
         metrics.dns.queries_total.inc_by(7);
-        metrics.air.listeners.set(3);
+        metrics.http.listeners.set(3);
         let term = |registry: &mut Registry| {
             let gauge = Gauge::<i64>::default();
             gauge.set(5);

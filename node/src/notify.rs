@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::fd_bundle;
+use autoradio_runtime::fd_bundle;
 use autoradio_text::sanitize;
 use sd_notify::NotifyState;
 

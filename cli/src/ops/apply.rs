@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use autoradio_process::input::size;
 use autoradio_proto::admin::{APPLY_BYTES_MAX, ApplyMountsRequest, MountChange, SettingChange};
+use autoradio_runtime::input::size;
 use prost::Message;
 use serde_json::{Value, json};
 

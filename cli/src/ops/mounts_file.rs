@@ -1,7 +1,7 @@
 //! `mounts.toml`: a table for each mount. Its keys are read by `create-mount`'s own definitions, as if they were options. Pure.
 
-use autoradio_process::input;
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, MountSettings, WantedMount};
+use autoradio_runtime::input;
 use clap::{Args, Command};
 use toml::{Table, Value};
 use toml_parser::{Source, lexer::TokenKind};

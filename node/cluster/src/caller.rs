@@ -2,7 +2,7 @@
 //! admin socket share this code.
 
 use autoradio_machine::{Caller, Credentials, LogIndex, Machine, MountName, Refusal, Right, Who};
-use autoradio_process::input;
+use autoradio_runtime::input;
 use axum::http::{
     Extensions, HeaderMap,
     header::{AUTHORIZATION, HeaderName},

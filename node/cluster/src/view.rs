@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView,
     cluster_log::{Chronicle, Line},
     reach::Told,

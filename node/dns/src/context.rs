@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_policy::ClusterView;
+use autoradio_placement::ClusterView;
 use tokio::sync::watch;
 
 use crate::Metrics;

@@ -12,6 +12,7 @@ mod metrics;
 mod query;
 mod rate_limit;
 mod responder;
+pub mod rules;
 mod server;
 mod sockets;
 mod state;
@@ -29,11 +30,11 @@ pub use state::DnsState;
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView,
     health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
 };
-use autoradio_process::{backoff::Backoff, port_owner, supervisor::Lasting};
+use autoradio_runtime::{backoff::Backoff, port_owner, supervisor::Lasting};
 use autoradio_watched::News;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};

@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use autoradio_policy::seeded_hash::Dice;
+use autoradio_placement::seeded_hash::Dice;
 use tokio::sync::watch;
 
 use crate::{

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::connection_limits::Fair;
+use autoradio_runtime::connection_limits::Fair;
 use autoradio_watched::{News, Watched};
 use tokio::{sync::watch, time::sleep};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -117,7 +117,7 @@ async fn supervise<S, Z, F>(
             tracing::warn!(%name, %error, wait_ms = wait.as_millis(), "a DNS socket failed; reopening it");
         }
         tokio::select! {
-            () = sleep(autoradio_process::backoff::jittered(wait)) => {}
+            () = sleep(autoradio_runtime::backoff::jittered(wait)) => {}
             () = server.stop.cancelled() => return,
         }
         wait = (wait * 2).min(BACK_OFF.1);

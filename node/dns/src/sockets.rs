@@ -7,7 +7,7 @@ use std::{
     thread::available_parallelism,
 };
 
-use autoradio_process::inherited;
+use autoradio_runtime::inherited;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 

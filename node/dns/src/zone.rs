@@ -1,9 +1,6 @@
 //! Implements [`Zone`] for the cluster view, converting between hickory's types and those of the pure DNS rules.
 
-use autoradio_policy::{
-    ClusterView,
-    dns::{self, Answer, Question, Rcode, RecordData},
-};
+use autoradio_placement::ClusterView;
 use hickory_proto::{
     op::ResponseCode,
     rr::{
@@ -13,6 +10,7 @@ use hickory_proto::{
 };
 
 use super::handler::{Reply, Zone};
+use crate::rules::{self as dns, Answer, Question, Rcode, RecordData};
 
 impl Zone for ClusterView {
     fn names(&self) -> Vec<Name> {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_machine::{Member, PublicFace};
-use autoradio_policy::{ClusterView, Heard, Load, settings::ClusterSettings};
+use autoradio_placement::{ClusterView, Heard, Load, settings::ClusterSettings};
 use hickory_proto::{
     op::{self, Edns, Message},
     rr::{RData, rdata::opt::EdnsOption},

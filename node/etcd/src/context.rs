@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_process::uptime::Life;
+use autoradio_runtime::uptime::Life;
 use prometheus_client::metrics::counter::Counter;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use autoradio_machine::{KeyValue, RangeResponse, Response};
-use autoradio_process::response_guard::UntilTaken;
+use autoradio_runtime::response_guard::UntilTaken;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_cluster::tls::Certified;
-use autoradio_process::backoff::jittered;
+use autoradio_runtime::backoff::jittered;
 use bytes::Bytes;
 use tokio::time::sleep;
 

@@ -5,7 +5,7 @@ use autoradio_cluster::{
     tls::{Certified, PublicCertificate, TlsFiles},
     view::ViewHandle,
 };
-use autoradio_policy::{
+use autoradio_placement::{
     host::node_host,
     https::{HttpsLoad, Lifetime},
 };

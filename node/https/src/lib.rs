@@ -9,7 +9,7 @@ mod context;
 mod error;
 mod store;
 
-use autoradio_process::supervisor::Lasting;
+use autoradio_runtime::supervisor::Lasting;
 pub use context::{Context, Problems};
 
 /// Keeps `ctx.certificate` up to date until the node stops.

@@ -8,8 +8,8 @@ use std::{
     },
 };
 
+use autoradio_icy::sender_messages::{Address, Report, Request, SenderOptions, login_check};
 use autoradio_machine::SenderTurn;
-use autoradio_policy::sender_messages::{Address, Report, Request, SenderOptions, login_check};
 use tokio::{
     io::AsyncReadExt,
     time::{sleep, timeout},

@@ -2,8 +2,8 @@
 
 use std::{io, time::Duration};
 
-use autoradio_policy::{
-    relay::{AnswerHead, ForeignAnswer, parse_answer},
+use autoradio_icy::{
+    response::{AnswerHead, ForeignAnswer, parse_answer},
     sender_messages::Address,
 };
 use bytes::BytesMut;

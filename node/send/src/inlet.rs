@@ -3,19 +3,19 @@
 
 use std::{io, time::Duration};
 
+use autoradio_http::route::{Route, route_among};
+use autoradio_icy::{
+    framing::Framing,
+    head::{HeadResult, RequestHead, parse_head},
+    response::title_of,
+    response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
+};
 use autoradio_media::{
     Piece,
     icy::{IcyExtractor, Part},
 };
-use autoradio_policy::{
-    framing::Framing,
-    head::{HeadResult, RequestHead, parse_head},
-    relay::title_of,
-    response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
-    route::{Route, route_among},
-    takeover::SOURCE_STALLED_MS,
-};
-use autoradio_process::date;
+use autoradio_placement::takeover::SOURCE_STALLED_MS;
+use autoradio_runtime::date;
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use subtle::ConstantTimeEq;

@@ -2,8 +2,8 @@
 
 use std::{io, time::Duration};
 
+use autoradio_icy::sender_messages::{Address, REPORT_BYTES_MAX, Report};
 use autoradio_media::{Backlog, Numbered, Piece};
-use autoradio_policy::sender_messages::{Address, REPORT_BYTES_MAX, Report};
 use bytes::BytesMut;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_policy::sender_messages::{ADDRESSES_MAX, Address};
+use autoradio_icy::sender_messages::{ADDRESSES_MAX, Address};
 use futures_util::future::join_all;
 use tokio::net::lookup_host;
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_media::{Cut, Detected, Detector, FrameKind, Parser, Piece, PlayTime, Unplayable};
-use autoradio_process::pace::Pace;
+use autoradio_runtime::pace::Pace;
 use bytes::Bytes;
 use tokio::{
     sync::mpsc,

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use autoradio_policy::sender_messages::Address;
+use autoradio_icy::sender_messages::Address;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep_until, timeout};
 

@@ -3,8 +3,8 @@
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
-use autoradio_policy::sender_messages::{Address, Report, SenderOptions};
-use autoradio_process::backoff::Backoff;
+use autoradio_icy::sender_messages::{Address, Report, SenderOptions};
+use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use tokio::{
     sync::{mpsc, watch},

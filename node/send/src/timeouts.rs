@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_policy::sender_messages::REPORT_EVERY_MS;
+use autoradio_icy::sender_messages::REPORT_EVERY_MS;
 
 /// Three and a half report intervals.
 const SILENT: Duration = Duration::from_millis(REPORT_EVERY_MS * 7 / 2);

@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{Command, PutRequest, Setting, Settings};
-use autoradio_policy::settings::{default_of, in_force};
+use autoradio_placement::settings::{default_of, in_force};
 use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
 use autoradio_text::redact;
 use tonic::Status;

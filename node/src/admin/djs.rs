@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Asker, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
-use autoradio_policy::ClusterView;
+use autoradio_placement::ClusterView;
 use autoradio_proto::admin::DjInfo;
 use autoradio_text::shell;
 use tonic::Status;

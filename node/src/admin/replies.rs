@@ -2,8 +2,9 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use autoradio_http::status_json::unreached_by;
 use autoradio_machine::{Member, Mount, MountName, hex_id};
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView,
     balance::{Explained, explain},
     fitness::is_alive,
@@ -13,7 +14,6 @@ use autoradio_policy::{
     log_holders::{Held, Logs},
     playing::{Playing, playing},
     reach::{Closed, closed},
-    status_json::unreached_by,
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 

@@ -1,7 +1,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_machine::{Catalog, Claim, Origin, PublicFace, SharedMap};
-use autoradio_policy::{Heard, Load, MountLoad, settings::ClusterSettings};
+use autoradio_placement::{Heard, Load, MountLoad, settings::ClusterSettings};
 
 use super::*;
 

@@ -1,8 +1,9 @@
 //! The calls of the Admin service.
 
 use autoradio_cluster::{caller::Asker, password};
+use autoradio_http::{alias, hls::rules as hls};
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_policy::{ClusterView, alias, fallback, hls, log_holders::Logs, relay, transcode};
+use autoradio_placement::{ClusterView, fallback, log_holders::Logs, transcode};
 use autoradio_proto::admin::{
     CreateDjRequest, CreateMountReply, CreateMountRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
     DeleteFileRequest, DeleteMountReply, DeleteMountRequest, DjReply, EditMountRequest, ExplainRouteReply,
@@ -11,6 +12,7 @@ use autoradio_proto::admin::{
     MountInfo, PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest,
     SetSettingRequest, SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
 };
+use autoradio_sources::relay::rules as relay;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 

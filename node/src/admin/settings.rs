@@ -35,7 +35,7 @@ pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<()
     }
     let fallback = settings.fallback.iter().map(|text| text.parse()).collect::<Result<Vec<Fallback>, _>>()?;
     let variants = settings.variants.iter().map(|text| MountName::parse(text)).collect::<Result<Vec<_>, _>>()?;
-    let charset = settings.charset.as_deref().map(autoradio_policy::charset::canonical).transpose()?;
+    let charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;
     let relay = settings.relay.map(relay);
     let transcode = settings.transcode.map(transcode).transpose()?;
     let changed = Mount {

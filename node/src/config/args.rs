@@ -197,7 +197,7 @@ pub struct Options {
     pub bwlimit: Option<u32>,
     /// Reverse proxies whose word on their clients counts (X-Forwarded-*, Forwarded, PROXY protocol): addresses or networks.
     #[arg(long, value_delimiter = ',')]
-    pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
+    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
     /// How listeners are spread. Kept by the cluster, as --domain.
     #[arg(long)]
     pub lb_policy: Option<String>,

@@ -1,6 +1,6 @@
 //! How many listeners and how much bandwidth a machine bears, where nobody says so.
 
-use autoradio_process::{
+use autoradio_runtime::{
     hardware,
     open_files::{self, DEFAULT_MAX_CLIENTS, Places},
 };

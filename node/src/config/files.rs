@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 
 /// Names the files to read instead, with colons between them; `none` for none.
 const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_policy::own_address::is_private;
-use autoradio_process::{
+use autoradio_placement::own_address::is_private;
+use autoradio_runtime::{
     open_files::{self, Places},
     socket_unit,
 };

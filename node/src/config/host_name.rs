@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_policy::own_address::is_private;
+use autoradio_placement::own_address::is_private;
 
 /// How long a name may be looked up: a name server that does not answer would take half a minute.
 const RESOLVER_LIMIT: Duration = Duration::from_secs(5);

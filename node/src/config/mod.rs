@@ -19,7 +19,7 @@ mod retention;
 pub mod toml_file;
 mod urls;
 
-pub use autoradio_air::ProgramMode;
+pub use autoradio_runtime::child::ProgramMode;
 pub use client_tls::ClientTls;
 pub use environment::with_environment;
 pub use files::EnvironmentFiles;
@@ -38,7 +38,7 @@ use std::{
 
 use autoradio_cluster::membership::Entry;
 use autoradio_machine::{Level, PublicFace, Settings};
-use autoradio_process::open_files::Places;
+use autoradio_runtime::open_files::Places;
 
 /// etcd's `--initial-cluster-state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -109,7 +109,7 @@ pub struct Config {
     /// At most so many listeners, or fewer where the system grants fewer open files.
     pub max_clients: u32,
     /// Reverse proxies whose word on their clients counts.
-    pub trusted_proxies: Vec<autoradio_policy::forwarded::TrustedProxy>,
+    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
     /// How many connections of each kind there may be.
     pub places: Places,
     /// Bandwidth in Mbit/s.
@@ -131,20 +131,43 @@ pub struct Config {
 }
 
 impl Config {
-    /// What sources and listeners meet of it.
+    /// The settings of the HTTP server.
     #[must_use]
-    pub fn air(&self) -> autoradio_air::Config {
-        autoradio_air::Config {
+    pub fn http(&self) -> autoradio_http::Config {
+        autoradio_http::Config {
+            name: self.name.clone(),
+            http_listen: self.http_listen.clone(),
+            https_listen: self.https.listen.clone(),
+            icecast_listen: self.icecast_listen,
+            icecast_proxy: self.icecast_proxy,
+            max_clients: self.max_clients,
+            trusted_proxies: self.trusted_proxies.clone(),
+            places: self.places,
+        }
+    }
+
+    /// The settings of relays, fallbacks and transcoders.
+    #[must_use]
+    pub fn sources(&self) -> autoradio_sources::Config {
+        autoradio_sources::Config {
             name: self.name.clone(),
             data_dir: self.data_dir.clone(),
             http_listen: self.http_listen.clone(),
-            https_listen: self.https.listen.clone(),
-            icecast: self.icecast.clone(),
-            icecast_proxy: self.icecast_proxy,
-            icecast_listen: self.icecast_listen,
             liquidsoap: self.liquidsoap.clone(),
+        }
+    }
+
+    /// The settings of the local Icecast.
+    #[must_use]
+    pub fn icecast(&self) -> autoradio_icecast::Config {
+        autoradio_icecast::Config {
+            data_dir: self.data_dir.clone(),
+            icecast: self.icecast.clone(),
+            icecast_listen: self.icecast_listen,
+            icecast_proxy: self.icecast_proxy,
             max_clients: self.max_clients,
-            trusted_proxies: self.trusted_proxies.clone(),
+            http_listen: self.http_listen.clone(),
+            name: self.name.clone(),
             places: self.places,
         }
     }

@@ -6,6 +6,10 @@ use std::{
     time::Duration,
 };
 
+use autoradio_machine::{Setting, Settings};
+use autoradio_placement::own_address;
+use autoradio_runtime::open_files::Places;
+
 use super::{
     ClusterState, Config, Detected, ProgramMode,
     args::{Options, StateArg},
@@ -13,9 +17,6 @@ use super::{
     host_facts::Facts,
     urls::{Scheme, listen_urls, urls},
 };
-use autoradio_machine::{Setting, Settings};
-use autoradio_policy::own_address;
-use autoradio_process::open_files::Places;
 
 /// Peers are reached by TLS, or without where the administrator says so.
 const PEERS: [Scheme; 2] = [Scheme::Https, Scheme::Http];

@@ -1,7 +1,7 @@
 //! What is kept, and how much of it: etcd's quota and compaction, and the snapshots of every night.
 
+use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::QUOTA_DEFAULT_BYTES;
-use autoradio_policy::compaction::Retention;
 
 use super::{
     args::KeepingOptions,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use autoradio_machine::Setting;
-use autoradio_process::input;
+use autoradio_runtime::input;
 use autoradio_text::shell;
 use clap::{Arg, Args, Command, error::ErrorKind};
 use toml::{Table, Value};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use autoradio_cluster::membership::{self, Applicant, JoinError};
-use autoradio_process::backoff::Backoff;
 use autoradio_proto::peer::JoinReply;
+use autoradio_runtime::backoff::Backoff;
 use tokio::time::Instant;
 
 use super::StartError;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use autoradio_etcd::backup::{self, FileError, HEADER_BYTES};
-use autoradio_process::input::size;
 use autoradio_proto::keep::Piece;
+use autoradio_runtime::input::size;
 use bytes::Bytes;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};

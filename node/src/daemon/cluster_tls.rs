@@ -10,8 +10,8 @@ use autoradio_cluster::{
     tls::{self, LiveServer},
     trust::{CERTIFICATE_LIFE, TrustError, Validity},
 };
-use autoradio_policy::host::url_host;
-use autoradio_process::backoff::Backoff;
+use autoradio_placement::host::url_host;
+use autoradio_runtime::backoff::Backoff;
 use rcgen::KeyPair;
 use rustls::{
     ServerConfig,

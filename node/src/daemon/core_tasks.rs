@@ -7,8 +7,8 @@ use autoradio_cluster::{
     peer::{Loads, OwnLoad},
     raft, server, view,
 };
-use autoradio_policy::{ClusterView, cluster_log::Chronicle};
-use autoradio_process::{connection_limits::ConnectionLimits, supervisor::Lasting};
+use autoradio_placement::{ClusterView, cluster_log::Chronicle};
+use autoradio_runtime::{connection_limits::ConnectionLimits, supervisor::Lasting};
 use autoradio_store::RaftStatus;
 use autoradio_watched::News;
 use tokio::{

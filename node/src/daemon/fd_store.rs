@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use autoradio_air::handover::{Role, Saved, decode, encode};
-use autoradio_process::{fd_bundle::Parcel, inherited};
+use autoradio_http::handover::{Role, Saved, decode, encode};
+use autoradio_runtime::{fd_bundle::Parcel, inherited};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -39,7 +39,7 @@ struct Manifest {
 
 /// Puts the node's listeners and sources into the store.
 pub(super) async fn leave(context: &Context) -> io::Result<()> {
-    let mut air = context.air.handover.collect(context.air.on_air.clone(), || context.raft.catalog()).await?;
+    let mut air = context.http.handover.collect(context.http.on_air.clone(), || context.raft.catalog()).await?;
     let (listeners, sources) = (air.count(Role::Listener), air.count(Role::Source));
     // Those of a socket unit stay open anyway.
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::port_owner;
+use autoradio_runtime::port_owner;
 use rustix::{
     fs::{FlockOperation, flock},
     io::Errno,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_cluster::caller::Asker;
 use autoradio_etcd::backup;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
-use autoradio_policy::{ClusterView, fitness, label::node_label, membership};
+use autoradio_placement::{ClusterView, fitness, label::node_label, membership};
 use autoradio_proto::keep::{
     BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
     Voter, keep_server::Keep,

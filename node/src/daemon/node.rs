@@ -11,11 +11,11 @@ use autoradio_cluster::{
 };
 use autoradio_etcd::WatchHub;
 use autoradio_machine::{Command, Refusal, Setting};
-use autoradio_policy::{
+use autoradio_placement::{
     reach::successor,
     settings::{founding, undecided},
 };
-use autoradio_process::{backoff::Backoff, supervisor::Lasting};
+use autoradio_runtime::{backoff::Backoff, supervisor::Lasting};
 use autoradio_store::{Consensus, Options, Role};
 use autoradio_watched::News;
 use tokio::{
@@ -155,7 +155,7 @@ impl Node {
     /// Stops the node: listeners and sources first, the consensus last. Takes at most ten seconds, whatever is stuck.
     pub async fn stop(self) {
         self.context.metrics.life.set_ready(false);
-        let hurries = self.context.air.handover.frozen.is_cancelled();
+        let hurries = self.context.http.handover.frozen.is_cancelled();
         if !hurries {
             self.hand_over().await;
         }

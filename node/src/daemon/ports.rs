@@ -3,7 +3,7 @@
 use std::{io::ErrorKind, net::SocketAddr, time::Duration};
 
 use autoradio_cluster::server;
-use autoradio_process::{inherited, port_owner};
+use autoradio_runtime::{inherited, port_owner};
 use tokio::{net::TcpListener, time::Instant};
 
 use super::StartError;

@@ -1,6 +1,6 @@
 //! What Prometheus' clients say of their process (`process_*`): memory, files, and when it began.
 
-use autoradio_process::uptime::Life;
+use autoradio_runtime::uptime::Life;
 use prometheus_client::{metrics::gauge::Gauge, registry::Registry};
 use rustix::process::{Resource, getrlimit};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::Catalog;
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use autoradio_watched::News;
 use tokio::time::sleep;
 
@@ -31,7 +31,7 @@ pub(super) async fn announce(context: Context) {
             catch_up(&context).await;
         }
         // A node that is told to restart again at once keeps its turn.
-        context.air.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name)).await;
+        context.http.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }
@@ -48,7 +48,7 @@ async fn catch_up(context: &Context) {
 async fn isolated_with_configuration(context: &Context) {
     let is_member =
         |catalog: &Catalog| catalog.members.contains_key(&context.raft.node_id()) && is_published(context, catalog);
-    while !(context.air.on_air.isolation().is_isolated() && context.raft.with_catalog(is_member)) {
+    while !(context.http.on_air.isolation().is_isolated() && context.raft.with_catalog(is_member)) {
         sleep(POLL_EVERY).await;
     }
 }

@@ -6,12 +6,12 @@ use autoradio_cluster::raft::{RaftError, RaftHandle};
 use autoradio_machine::{
     Command, Compare, CompareResult, CompareTarget, KeyValue, Op, PutRequest, RangeRequest, Response, TxnRequest,
 };
-use autoradio_process::backoff::jittered;
+use autoradio_runtime::backoff::jittered;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Its value is the name of the node whose turn it is.
-const KEY: Bytes = Bytes::from_static(autoradio_policy::takeover::RESTART_KEY);
+const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY);
 /// How long a node that does not come back holds up the others.
 const TTL_S: i64 = 120;
 /// How long a turn is waited for: fifty nodes take a few seconds each.

@@ -12,13 +12,15 @@ use autoradio_cluster::{
     trust::{JoinToken, TokenError},
 };
 use autoradio_machine::{Machine, Setting, Settings, hex_id};
-use autoradio_policy::settings::differences;
-use autoradio_process::supervisor::Lasting;
-use autoradio_proto::admin::{
-    CatchUp, InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest,
-    setup_server::{Setup, SetupServer},
+use autoradio_placement::settings::differences;
+use autoradio_proto::{
+    admin::{
+        CatchUp, InitRequest, JoinRequest, SettingValue, SetupReply, StateReply, StateRequest,
+        setup_server::{Setup, SetupServer},
+    },
+    keep::keep_server::KeepServer,
 };
-use autoradio_proto::keep::keep_server::KeepServer;
+use autoradio_runtime::supervisor::Lasting;
 use autoradio_store::RaftStatus;
 use autoradio_watched::{News, Watched};
 use prometheus_client::metrics::counter::Counter;

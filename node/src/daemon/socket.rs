@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 use hyper_util::rt::TokioIo;
 use tokio::net::{UnixListener, UnixStream};
 use tonic::transport::{Channel, Endpoint};

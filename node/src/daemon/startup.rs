@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use autoradio_air::{Fabric, handover::Saved};
 use autoradio_cluster::server::FabricService;
 use autoradio_etcd::backup;
-use autoradio_policy::Load;
+use autoradio_http::handover::Saved;
+use autoradio_icecast::Icecast;
+use autoradio_placement::Load;
 use tokio::net::TcpListener;
 
 use super::StartError;
@@ -14,9 +15,9 @@ use crate::{context::Context, status};
 /// Starts all parts, the front on these; each stops with `context.stop`.
 pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Saved) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };
-    let (config, air) = (&context.config, &context.air);
+    let (config, http) = (&context.config, &context.http);
     if let Some(path) = &config.reporting.access_log {
-        air.reporter.log_to(path).map_err(|error| failed("the access log", &error))?;
+        http.reporter.log_to(path).map_err(|error| failed("the access log", &error))?;
     }
     status::statsd::start(context);
     let dns = autoradio_dns::Context {
@@ -31,22 +32,45 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
     context.lasting.finish("the keeper of each night's snapshot", context.etcd.clone(), |etcd, _| {
         backup::keep_nightly(etcd.clone())
     });
-    autoradio_air::start(
-        air,
-        front,
-        status::router(context.clone()).merge(crate::admin::panels(context.clone())),
-        saved,
-    )
-    .map_err(|error| failed("Icecast", &error))?;
+    let icecast_context = icecast_context(context);
+    let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
+    let pages = status::router(context.clone()).merge(crate::admin::panels(context.clone()));
+    let addresses = autoradio_http::start(http, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
+    tracing::info!(?addresses, "taking sources and listeners");
+    autoradio_events::start(&autoradio_events::Context {
+        raft: context.raft.clone(),
+        view: context.view.clone(),
+        reporter: http.reporter.clone(),
+        metrics: context.metrics.events.clone(),
+        tasks: context.tasks.clone(),
+        lasting: context.lasting.clone(),
+    });
+    autoradio_stream::start(http.claims.context());
+    autoradio_sources::start(&context.sources, &http.claims);
+    if let Some(icecast) = icecast {
+        icecast.feed(&icecast_context);
+    }
     Ok(())
+}
+
+fn icecast_context(context: &Context) -> autoradio_icecast::Context {
+    autoradio_icecast::Context {
+        config: Arc::new(context.config.icecast()),
+        view: context.view.clone(),
+        on_air: context.http.on_air.clone(),
+        problems: context.metrics.stream.problems.clone(),
+        metrics: context.metrics.icecast.clone(),
+        stop: context.stop.clone(),
+        lasting: context.lasting.clone(),
+    }
 }
 
 /// What this node says of itself now.
 pub(super) fn load(context: &Context) -> Load {
-    status::load::gather(context, context.air.on_air.loads())
+    status::load::gather(context, context.http.on_air.loads())
 }
 
 /// Who answers other nodes' calls about mount logs.
 pub(super) fn fabric_service(context: &Context) -> Arc<dyn FabricService> {
-    Arc::new(Fabric::new(context.air.clone()))
+    Arc::new(autoradio_http::PeerService::new(context.http.clone()))
 }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::backoff::jittered;
+use autoradio_runtime::backoff::jittered;
 use base64::Engine;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::backoff::jittered;
+use autoradio_runtime::backoff::jittered;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_process::open_files::{self, DEFAULT_MAX_CLIENTS, Places};
+use autoradio_runtime::open_files::{self, DEFAULT_MAX_CLIENTS, Places};
 use autoradio_text::sanitize;
 use crossterm::{cursor, event, execute, queue, terminal};
 use tokio::{

@@ -7,8 +7,8 @@ use std::{
 };
 
 use autoradio_machine::{MountName, Settings};
-use autoradio_process::{open_files::Places, port_owner};
 use autoradio_proto::admin::{CreateMountRequest, SetDrainedRequest, admin_client::AdminClient};
+use autoradio_runtime::{open_files::Places, port_owner};
 use tokio::{
     runtime::Runtime,
     time::{sleep, timeout},

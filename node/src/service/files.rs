@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Setting, TxnRequest};
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use autoradio_watched::Watched;
 use bytes::Bytes;
 use tokio::{task::spawn_blocking, time::Instant};

@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use autoradio_process::{accept_errors::Accepting, inherited, socket_unit};
+use autoradio_runtime::{accept_errors::Accepting, inherited, socket_unit};
 use autoradio_watched::News;
 use tokio::{net::TcpListener, task::JoinSet};
 

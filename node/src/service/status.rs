@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_policy::{
+use autoradio_placement::{
     fitness::{Unfit, fitness},
     status_line::status_line,
 };
-use autoradio_process::{port_service, socket_unit};
+use autoradio_runtime::{port_service, socket_unit};
 use autoradio_watched::Watched;
 
 use crate::{

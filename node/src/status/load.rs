@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_cluster::trust;
 use autoradio_machine::{Level, Machine, MountName};
-use autoradio_policy::{Load, MountLoad};
+use autoradio_placement::{Load, MountLoad};
 
 use crate::context::Context;
 
@@ -17,40 +17,40 @@ fn complaint(ctx: &Context) -> String {
 /// This node's report, with what it holds of each mount. Each call takes the next sequence number, so only one task calls it.
 #[must_use]
 pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
-    let (metrics, air) = (&ctx.metrics, &ctx.metrics.air);
-    let mut https = ctx.https.load(ctx.air.https_ports.open());
-    https.problems.extend(ctx.air.https_ports.problem());
+    let metrics = &ctx.metrics;
+    let mut https = ctx.https.load(ctx.http.https_ports.open());
+    https.problems.extend(ctx.http.https_ports.problem());
     Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
-        listeners: u32::try_from(air.listeners.get() + air.icecast_listeners.get()).unwrap_or(0),
+        listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),
         // Listeners may be served by another device than the one that is measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
-        needed_bytes_per_s: Some(ctx.air.bandwidth.refresh(&ctx.air.on_air, &mounts, metrics.replication_rate())),
+        needed_bytes_per_s: Some(ctx.air.bandwidth.refresh(&ctx.http.on_air, &mounts, metrics.replication_rate())),
         bwlimit_is_guess: ctx.config.detected.bwlimit_is_guess,
         applied_index: ctx.raft.status().applied_index,
-        icecast: air.icecast.get().to_string(),
+        icecast: metrics.icecast.icecast.get().to_string(),
         https,
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()
-            && !ctx.air.on_air.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
+            && !ctx.http.on_air.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
         disk_full: ctx.raft.space().full,
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         unreached: ctx.peers.doors().unreached(),
         links: ctx.peers.links(),
-        replication_lag_ms: ctx.air.on_air.replication().lag_ms(),
-        mount_problems: air.problems.all(),
+        replication_lag_ms: ctx.http.on_air.replication().lag_ms(),
+        mount_problems: metrics.stream.problems.all(),
         icecast_takes_sources: !ctx.config.icecast_proxy,
         counts_hls: true,
-        refused: ctx.air.on_air.shows().refused(),
-        relay_failures: ctx.air.on_air.shows().relay_failures(),
-        starved: ctx.air.on_air.isolation().reported(),
+        refused: ctx.http.on_air.shows().refused(),
+        relay_failures: ctx.http.on_air.shows().relay_failures(),
+        starved: ctx.http.on_air.isolation().reported(),
         claims_need_majority: ctx.raft.read(Machine::level) < Level::FOURTH,
-        playing_changed_ms: ctx.air.on_air.shows().change_times(),
-        transcoder: ctx.air.transcoders.load(),
+        playing_changed_ms: ctx.http.on_air.shows().change_times(),
+        transcoder: ctx.http.transcoders.load(),
         mounts,
         claims: ctx.raft.claims().own(),
     }

@@ -3,12 +3,9 @@
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_policy::{
-    ClusterView, fitness,
-    forwarded::Client,
-    isolation,
-    status_json::{IcecastServer, IcecastStatus, icecast_status_json, status},
-};
+use autoradio_http::status_json::{IcecastServer, IcecastStatus, icecast_status_json, status};
+use autoradio_icy::forwarded::Client;
+use autoradio_placement::{ClusterView, fitness, isolation};
 use axum::{
     Router,
     extract::{Request, State},

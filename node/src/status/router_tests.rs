@@ -15,7 +15,7 @@ fn pages() -> Pages {
     let metrics = Arc::new(Metrics::default());
     metrics.life.set_ready(true);
     Pages {
-        view: ViewHandle::channel(autoradio_policy::fixture::view()).1,
+        view: ViewHandle::channel(autoradio_placement::fixture::view()).1,
         metrics,
         raft: None,
         stop: CancellationToken::new(),

@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use autoradio_air::onair::OnAir;
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView, fitness,
     health::{DNS_SERVING, health},
     link::peer_status,
@@ -13,6 +12,7 @@ use autoradio_policy::{
     playing::{Kind, of_active_mounts},
 };
 use autoradio_store::Role;
+use autoradio_stream::logs::OnAir;
 use prometheus_client::{
     metrics::{
         counter::ConstCounter,
@@ -60,7 +60,7 @@ pub(crate) struct ByLabel {
 
 impl ByLabel {
     pub(crate) fn of(context: &Context) -> Self {
-        Self { text: Shared::default(), on_air: context.air.on_air.clone() }
+        Self { text: Shared::default(), on_air: context.http.on_air.clone() }
     }
 
     /// As they were in this view, or less than a second before.

@@ -45,7 +45,7 @@ async fn keep(context: &Context, address: &str) {
         let (text, context, to, before) = (pages.metrics().await, context.clone(), address.to_owned(), sent.clone());
         let sending = spawn_blocking(move || {
             let client = connect(&to, &context.config.name)?;
-            send(&client, &text, &context.metrics.air, &before)
+            send(&client, &text, &context.metrics.events, &before)
         });
         match sending.await.unwrap_or_else(|error| Err(io::Error::other(error).into())) {
             Ok(now) => (sent, has_failed) = (Arc::new(now), false),
@@ -69,7 +69,7 @@ fn connect(address: &str, node: &str) -> MetricResult<StatsdClient> {
     Ok(StatsdClient::from_sink(&format!("autoradio.{}", segment(node)), sink))
 }
 
-fn send(client: &StatsdClient, text: &str, air: &autoradio_air::Metrics, before: &Sent) -> MetricResult<Sent> {
+fn send(client: &StatsdClient, text: &str, events: &autoradio_events::Metrics, before: &Sent) -> MetricResult<Sent> {
     let mut sent = Sent::new();
     for metric in exposition::read(text).iter().filter(|metric| metric.kind != "histogram") {
         for sample in &metric.samples {
@@ -85,7 +85,7 @@ fn send(client: &StatsdClient, text: &str, air: &autoradio_air::Metrics, before:
             sent.insert(name, sample.value);
         }
     }
-    for (name, _, timer) in air.timers() {
+    for (name, _, timer) in events.timers() {
         let samples = timer.take();
         let rate = samples.kept.len() as f64 / f64::from(samples.count);
         for duration in samples.kept {
@@ -123,12 +123,12 @@ mod tests {
         let client = StatsdClient::from_sink("a", sink);
         let mut round = || {
             let odd = "# HELP autoradio_m M.\n# TYPE autoradio_m gauge\nautoradio_m{mount=\"/b,}:|.ogg\"} 4\n";
-            sent = send(&client, &metrics.render(|_| {}, odd, &Default::default()), &metrics.air, &sent).unwrap();
+            sent = send(&client, &metrics.render(|_| {}, odd, &Default::default()), &metrics.events, &sent).unwrap();
             lines.try_iter().map(|line| String::from_utf8(line).unwrap() + "\n").collect::<String>()
         };
         metrics.dns.queries_total.inc_by(7);
-        metrics.air.listener_wait.observe(Duration::from_millis(12));
-        (0..512).for_each(|_| metrics.air.listener_session.observe(Duration::from_secs(1)));
+        metrics.events.listener_wait.observe(Duration::from_millis(12));
+        (0..512).for_each(|_| metrics.events.listener_session.observe(Duration::from_secs(1)));
         let first = round();
         for line in
             ["dns_queries:7|c", "m.b__2c__7d__3a__7c_ogg:4|g", "listener_wait:12|ms", "listener_session:1000|ms|@0.5"]

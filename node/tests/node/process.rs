@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::open_files;
 use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
+use autoradio_runtime::open_files;
 use base64::Engine;
 use tempfile::TempDir;
 

@@ -100,7 +100,7 @@ async fn a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_w
     })
     .await;
     let problem = eventually("the status names it", async || {
-        let problems = autoradio_policy::health::health(&cluster.context(0).view.now()).problems;
+        let problems = autoradio_placement::health::health(&cluster.context(0).view.now()).problems;
         problems.into_iter().find(|problem| problem.contains("does not answer DNS"))
     })
     .await;

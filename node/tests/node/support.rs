@@ -13,7 +13,7 @@ use autoradio_node::{
     context::Context,
     daemon::{Node, Start},
 };
-use autoradio_process::open_files::Places;
+use autoradio_runtime::open_files::Places;
 use tempfile::TempDir;
 use tokio::time::Instant;
 

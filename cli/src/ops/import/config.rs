@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_process::input::size;
+use autoradio_runtime::input::size;
 
 use super::{
     login, relay,

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use autoradio_process::input::size;
+use autoradio_runtime::input::size;
 use encoding_rs::{Encoding, WINDOWS_1252};
 use roxmltree::{Document, ParsingOptions};
 

@@ -10,8 +10,8 @@ mod xml;
 
 use std::collections::BTreeSet;
 
-use autoradio_process::input::size;
 use autoradio_proto::admin::{APPLY_BYTES_MAX, WantedMount};
+use autoradio_runtime::input::size;
 use prost::Message;
 use toml::Table;
 

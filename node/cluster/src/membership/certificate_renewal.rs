@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use autoradio_machine::{Command, NodeId, TlsChange, TrustCommand, hex_id};
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;

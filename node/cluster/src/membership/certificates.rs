@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_policy::host::is_called;
+use autoradio_placement::host::is_called;
 use autoradio_proto::peer::{
     CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest, SealingKeyReply,
     SealingKeyRequest,

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::connection_limits::Block;
+use autoradio_runtime::connection_limits::Block;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 

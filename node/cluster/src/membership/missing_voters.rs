@@ -1,7 +1,7 @@
 //! Names the unreachable voters, for messages about a missing majority.
 
 use autoradio_machine::{Catalog, NodeId, hex_id};
-use autoradio_policy::label::compare_names;
+use autoradio_placement::label::compare_names;
 
 use crate::raft::RaftHandle;
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Member, MemberUpdate, PublicFace};
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use autoradio_watched::News;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;

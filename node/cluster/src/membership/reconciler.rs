@@ -4,11 +4,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{Command, NodeId, hex_id};
-use autoradio_policy::{
+use autoradio_placement::{
     membership::{RaftPicture, Step, next_step},
     reach::better_leader,
 };
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use autoradio_store::{ConsensusError, RaftStatus};
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;

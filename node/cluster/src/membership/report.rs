@@ -11,9 +11,9 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_policy::{Load, reach::Unreached};
-use autoradio_process::{backoff::Backoff, supervisor::Lasting};
+use autoradio_placement::{Load, reach::Unreached};
 use autoradio_proto::peer::{LoadReport, ReportReply};
+use autoradio_runtime::{backoff::Backoff, supervisor::Lasting};
 use autoradio_watched::{News, Watched};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;

@@ -6,9 +6,9 @@ use std::{
 };
 
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_policy::{ClusterView, clocks};
-use autoradio_process::backoff::Backoff;
+use autoradio_placement::{ClusterView, clocks};
 use autoradio_proto::peer::{ClockRequest, join_client::JoinClient};
+use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use tokio::{task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_process::connection_limits::Block;
+use autoradio_runtime::connection_limits::Block;
 use ring::{digest::SHA256_OUTPUT_LEN, hmac};
 
 /// How long a verified password stays cached after its last use. Encoders send it with every title update and every

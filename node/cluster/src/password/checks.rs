@@ -11,7 +11,7 @@ use std::{
 };
 
 use argon2::Block as Memory;
-use autoradio_process::connection_limits::Block;
+use autoradio_runtime::connection_limits::Block;
 use tokio::{sync::oneshot, time::timeout};
 
 use super::{cache::Known, phc_format::Form, queue::Line};

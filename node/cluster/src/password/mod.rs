@@ -7,7 +7,7 @@ mod queue;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 
-use autoradio_process::connection_limits::Seldom;
+use autoradio_runtime::connection_limits::Seldom;
 use tonic::Status;
 
 pub(crate) use self::checks::Busy;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use autoradio_process::connection_limits::Block;
+use autoradio_runtime::connection_limits::Block;
 
 /// Maximum queue length. With two threads and about 20 ms per check, the last entry waits ten seconds.
 const WAITING_MAX: usize = 1_024;

@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::backoff::Backoff;
 use autoradio_proto::peer::{Answer, Call, answer, call};
+use autoradio_runtime::backoff::Backoff;
 use tokio::{
     sync::{mpsc, oneshot},
     time::{Instant, timeout},

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
+use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;

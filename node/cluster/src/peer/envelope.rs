@@ -135,7 +135,7 @@ mod tests {
 
     async fn check(caller: Identity, target: NodeId) -> Result<CallFrom, String> {
         let mut request = Envelope::new(&caller, target).call(Request::new(())).unwrap();
-        let guest = autoradio_process::connection_limits::ConnectionLimits::new(1).enter(None).await.unwrap().into();
+        let guest = autoradio_runtime::connection_limits::ConnectionLimits::new(1).enter(None).await.unwrap().into();
         request.extensions_mut().insert(Met {
             caller: Caller { addr: ADDR, tls: None },
             guest,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_policy::{
+use autoradio_placement::{
     Heard, Load,
     fitness::HEARD_LIMIT_MS,
     load_change::is_news,

@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
-use autoradio_process::tcp_info::tcp_info;
+use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_runtime::tcp_info::tcp_info;
 use tokio::{
     net::TcpStream,
     time::{Instant, Sleep, sleep},

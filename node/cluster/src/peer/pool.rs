@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, NodeId};
-use autoradio_policy::link::{self, Link};
+use autoradio_placement::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_store::Identity;
 use autoradio_watched::Watched;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_policy::{
+use autoradio_placement::{
     link::{self, LOSSY_ROUND_TRIPS},
     reach::{Unreached, Why},
 };

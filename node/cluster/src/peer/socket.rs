@@ -2,8 +2,8 @@
 
 use std::{io, time::Duration};
 
-use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
-use autoradio_process::tcp_info::tcp_info;
+use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_runtime::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 

@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use autoradio_process::connection_limits::Guest;
+use autoradio_runtime::connection_limits::Guest;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -202,7 +202,7 @@ mod tests {
     use tokio::{io::AsyncWriteExt, net::TcpListener, time::timeout};
 
     use super::*;
-    use autoradio_process::connection_limits::ConnectionLimits;
+    use autoradio_runtime::connection_limits::ConnectionLimits;
 
     /// HTTP/2 does not read while it is blocked on a write. A peer that never reads could otherwise keep its permit for
     /// ever and lock others out of port 2380.

@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use autoradio_machine::{Asked, AuthRefusal, Command, Credentials, Machine, MountName, Refusal, Right, TokenHash, Who};
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use autoradio_store::{ConsensusError, Proposed};
+use futures_util::future::BoxFuture;
 
 use super::{PROPOSE_TIMEOUT, RaftError, RaftHandle, value_check};
 use crate::caller::Asker;
-use futures_util::future::BoxFuture;
 
 /// Minimum and maximum backoff before retrying a command that raced with a change of users or roles.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));

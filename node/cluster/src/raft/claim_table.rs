@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
-use autoradio_policy::{
+use autoradio_placement::{
     claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported, to_relay},
     fitness::HEARD_LIMIT_MS,
 };

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Revision};
-use autoradio_policy::compaction::{Compactor, Retention};
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::{RaftError, RaftHandle};
+use crate::raft::retention::{Compactor, Retention};
 
 /// Compacts up to `revision` in bounded steps.
 async fn forget(raft: &RaftHandle, revision: Revision) -> Result<(), RaftError> {

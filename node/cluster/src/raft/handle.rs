@@ -6,8 +6,8 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, ClusterId, Command, LeaseId, LogIndex, Machine, NodeId, Settings};
-use autoradio_policy::{leases::LeaseKeeper, settings::ClusterSettings};
-use autoradio_process::backoff::Backoff;
+use autoradio_placement::{leases::LeaseKeeper, settings::ClusterSettings};
+use autoradio_runtime::backoff::Backoff;
 use autoradio_store::{Consensus, ConsensusError, Identity, Proposed, RaftStatus, Space};
 use autoradio_watched::{News, Watched};
 use futures_util::future::BoxFuture;

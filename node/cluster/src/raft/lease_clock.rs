@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use autoradio_machine::{LeaseId, LeaseInfo, Machine};
-use autoradio_policy::leases::LeaseKeeper;
+use autoradio_placement::leases::LeaseKeeper;
 use autoradio_store::ConsensusError;
+use futures_util::future::BoxFuture;
 
 use super::{RaftError, RaftHandle, forward, handle::Attempt};
-use futures_util::future::BoxFuture;
 
 /// Timeout for a majority to confirm this node's leadership.
 const VOUCH_LIMIT: Duration = Duration::from_secs(1);

@@ -15,6 +15,7 @@ mod observer;
 mod proposals;
 mod quota;
 mod reads;
+pub mod retention;
 mod settings;
 mod token_expiry;
 mod token_idle_time;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, LeaseId, Response};
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Settings, TxnRequest};
-use autoradio_policy::settings::{differences, undecided};
-use autoradio_process::backoff::Backoff;
+use autoradio_placement::settings::{differences, undecided};
+use autoradio_runtime::backoff::Backoff;
 use autoradio_watched::News;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;

@@ -3,8 +3,8 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use autoradio_policy::link::{self, LOSSY_ROUND_TRIPS};
-use autoradio_process::{
+use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_runtime::{
     accept_errors::Accepting,
     connection_limits::{ConnectionLimits, Guest, Seldom},
 };

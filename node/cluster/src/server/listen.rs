@@ -2,8 +2,8 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_process::connection_limits::ConnectionLimits;
 use autoradio_proto::peer::{join_server::JoinServer, peer_server::PeerServer};
+use autoradio_runtime::connection_limits::ConnectionLimits;
 use futures_util::future::BoxFuture;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 
 use super::{TlsError, TlsFiles};
 

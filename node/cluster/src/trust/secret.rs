@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_process::input;
+use autoradio_runtime::input;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use super::{JoinToken, TokenError};

@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::Machine;
-use autoradio_process::backoff::jittered;
+use autoradio_runtime::backoff::jittered;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};

@@ -17,7 +17,7 @@ mod requests;
 
 use std::sync::Arc;
 
-use autoradio_process::response_guard::UntilTaken;
+use autoradio_runtime::response_guard::UntilTaken;
 use axum::{
     Router,
     body::Body,

@@ -10,7 +10,7 @@ mod propagation;
 use std::time::Duration;
 
 use autoradio_machine::ACME_CHALLENGE_KEY;
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use tokio::time::{sleep, timeout};
 
 use crate::{

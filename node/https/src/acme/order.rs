@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::ACME_CHALLENGE_KEY;
-use autoradio_process::backoff::Backoff;
+use autoradio_runtime::backoff::Backoff;
 use instant_acme::{
     AuthorizationStatus, ChallengeStatus, ChallengeType, Error as AcmeError, Identifier, NewOrder, Order, OrderStatus,
     RetryPolicy,

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use autoradio_policy::{ClusterView, dns::nameservers, host::node_host};
+use autoradio_placement::{
+    ClusterView,
+    host::{nameservers, node_host},
+};
 use futures_util::future::try_join_all;
 use hickory_proto::{
     op::{Message, Query},

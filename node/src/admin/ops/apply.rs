@@ -6,9 +6,11 @@ use std::{
 };
 
 use autoradio_cluster::{caller::Asker, password};
+use autoradio_http::{alias, hls::rules as hls};
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
-use autoradio_policy::{ClusterView, alias, fallback, hls, relay, transcode};
+use autoradio_placement::{ClusterView, fallback, transcode};
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
+use autoradio_sources::relay::rules as relay;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 

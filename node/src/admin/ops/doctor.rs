@@ -5,17 +5,17 @@ use std::{net::IpAddr, time::Duration};
 use autoradio_cluster::{server::Inspector, trust::now_ms};
 use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView,
     doctor::{Delegation, Examination, Examined, Finding, diagnose},
     fitness::is_alive,
     label::node_label,
 };
-use autoradio_process::input;
 use autoradio_proto::{
     admin::{DoctorReply, FindingInfo, LinkInfo},
     peer::ExamineRequest,
 };
+use autoradio_runtime::input;
 use futures_util::future::join_all;
 use tokio::{task::spawn_blocking, time::timeout};
 use tonic::{Code, Status};

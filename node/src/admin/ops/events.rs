@@ -7,12 +7,12 @@ use autoradio_cluster::{
     server::{Announcements, Inspector},
 };
 use autoradio_machine::NodeId;
-use autoradio_policy::label::node_label;
-use autoradio_process::backoff::Backoff;
+use autoradio_placement::label::node_label;
 use autoradio_proto::{
     admin::EventInfo,
     peer::{AnnouncedEvent, AnnouncementsRequest},
 };
+use autoradio_runtime::backoff::Backoff;
 use futures_util::StreamExt;
 use tokio::{
     sync::{Semaphore, mpsc},

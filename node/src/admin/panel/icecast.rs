@@ -1,14 +1,10 @@
 //! Icecast's commands below `/admin`.
 
 use autoradio_cluster::caller::Asker;
+use autoradio_http::panel::rules::icecast::{self, Server};
+use autoradio_icy::xml::{XML, response};
 use autoradio_machine::{MountName, Right};
-use autoradio_policy::{
-    fallback,
-    panel::{
-        XML,
-        icecast::{self, Server, response},
-    },
-};
+use autoradio_placement::fallback;
 use autoradio_proto::peer::listeners_request::Action;
 use jiff::Timestamp;
 use tonic::Status;

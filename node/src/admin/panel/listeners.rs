@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use autoradio_air::Fabric;
 use autoradio_cluster::{peer::Lane, server::FabricService};
+use autoradio_http::panel::rules::Listener;
 use autoradio_machine::{MountName, NodeId};
-use autoradio_policy::{fitness::is_alive, label::node_label, panel::Listener};
+use autoradio_placement::{fitness::is_alive, label::node_label};
 use autoradio_proto::peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action};
 use futures_util::future::join_all;
 use tokio::time::timeout;
@@ -64,7 +64,7 @@ async fn ask(call: &Call, node: NodeId, mount: &MountName, action: Action) -> Re
     while action.is_some() {
         let request = ListenersRequest { mount: mount.to_string(), action };
         let page = if node == call.view.me {
-            Fabric::new(call.context.air.clone()).listeners(request).await?
+            autoradio_http::PeerService::new(call.context.http.clone()).listeners(request).await?
         } else {
             let mut client = call
                 .context

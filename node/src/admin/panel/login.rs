@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Asker, password};
+use autoradio_http::panel::rules::ADMIN;
 use autoradio_machine::{Access, Catalog, Mount, MountName};
-use autoradio_policy::panel::ADMIN;
 use tonic::Status;
 
 use super::{Call, no_source};

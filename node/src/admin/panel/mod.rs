@@ -5,15 +5,14 @@ mod listeners;
 mod login;
 mod shoutcast;
 
-use autoradio_machine::MountName;
-use autoradio_policy::{
-    ClusterView,
-    alias::SHOUTCAST_PAGES,
+use autoradio_http::{alias::SHOUTCAST_PAGES, panel::rules::Station};
+use autoradio_icy::{
     forwarded::Client,
     head::RequestHead,
-    log_holders::Logs,
-    panel::{Station, XML, icecast::response},
+    xml::{XML, response},
 };
+use autoradio_machine::MountName;
+use autoradio_placement::{ClusterView, log_holders::Logs};
 use axum::{
     Extension, Router,
     extract::State,
@@ -41,7 +40,7 @@ impl Call {
     /// These mounts, as far as there are such.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
         let logs = Logs::of_these(&self.view, names);
-        let (shows, now_ms) = (self.context.air.on_air.shows(), self.context.peers.keyring().time().now_ms());
+        let (shows, now_ms) = (self.context.http.on_air.shows(), self.context.peers.keyring().time().now_ms());
         names
             .iter()
             .filter_map(|name| Station::of(&self.view, &logs, name, shows.listener_peak(name), now_ms))

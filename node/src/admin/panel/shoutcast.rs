@@ -1,10 +1,8 @@
 //! SHOUTcast's pages, and the modes of its `admin.cgi` but `updinfo`, which the front takes.
 
+use autoradio_http::{alias, panel::rules::shoutcast};
+use autoradio_icy::xml::XML;
 use autoradio_machine::MountName;
-use autoradio_policy::{
-    alias,
-    panel::{XML, shoutcast},
-};
 use tonic::Status;
 
 use super::{Call, Page, icecast, listeners, login::login};

@@ -14,7 +14,7 @@ pub(super) use transport::{Encrypted, Listener};
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_cluster::gathered_writes::Gathered;
-use autoradio_process::{
+use autoradio_runtime::{
     accept_errors::Accepting,
     connection_limits::{ConnectionLimits, Guest, Seldom},
 };

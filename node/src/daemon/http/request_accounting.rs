@@ -12,7 +12,7 @@ use autoradio_cluster::{
     caller::SocketUser,
     tls::{PeerAddress, PeerCommonName},
 };
-use autoradio_process::{connection_limits::Guest, response_guard::UntilTaken};
+use autoradio_runtime::{connection_limits::Guest, response_guard::UntilTaken};
 use axum::{Router, body::Body, http::Request, response::Response};
 use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use tower::ServiceExt;

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
-use autoradio_process::connection_limits::{Guest, Work};
+use autoradio_runtime::connection_limits::{Guest, Work};
 
 use super::limits::{BRIEF_MAX, FEW, Limits};
 
@@ -82,7 +82,7 @@ impl Drop for UnderWay {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use autoradio_process::connection_limits::ConnectionLimits;
+    use autoradio_runtime::connection_limits::ConnectionLimits;
 
     fn limits(connections: usize, requests: usize) -> Limits {
         Limits { connections, requests, ..Limits::USUAL }

@@ -12,7 +12,7 @@ use std::{
 
 use autoradio_machine::{Claim, Command, LeaseId, MountName, NodeId, Origin, Response, claim_origin, release_origin};
 use autoradio_media::{EpochStart, Frame, FrameKind, LogError, LogLimits, MountLog, Position};
-use autoradio_policy::takeover::{Decision, HolderAnswer, decide};
+use autoradio_placement::takeover::{Decision, HolderAnswer, decide};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut, RangeInclusive};
 
-use autoradio_policy::seeded_hash::{self, mix};
+use autoradio_placement::seeded_hash::{self, mix};
 
 /// A stream of numbers from a seed, with what a simulation asks of it.
 #[derive(Clone, Debug)]

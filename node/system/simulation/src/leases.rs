@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{Command, LeaseId, Machine};
-use autoradio_policy::leases::LeaseKeeper;
+use autoradio_placement::leases::LeaseKeeper;
 use autoradio_store::ConsensusError;
 use tokio::time::sleep;
 

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_check::{Change, Revision, Watched};
 use autoradio_machine::{Event, EventKind, LogIndex, Machine};
-use autoradio_policy::seeded_hash::mix;
+use autoradio_placement::seeded_hash::mix;
 use autoradio_store::Observer;
 
 use crate::{client::KEYS, findings::Findings, net::UNPOISONED};

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use autoradio_policy::seeded_hash::mix;
+use autoradio_placement::seeded_hash::mix;
 
 use crate::scenario::Events;
 

@@ -1,7 +1,7 @@
 //! Maintenance, Auth, health, and what is not there.
 
+use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::Command;
-use autoradio_policy::compaction::Retention;
 use autoradio_proto::{
     etcd::etcdserverpb::{
         AlarmMember, AlarmRequest, AlarmType, AuthEnableRequest, AuthStatusRequest, AuthenticateRequest,

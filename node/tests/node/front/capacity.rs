@@ -1,6 +1,6 @@
 //! Admission by bandwidth. One Mbit/s carries seven listeners of the tests' 128 kbit/s.
 
-use autoradio_policy::fitness::fitness;
+use autoradio_placement::fitness::fitness;
 use futures_util::future::join_all;
 
 use super::{

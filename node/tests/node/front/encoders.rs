@@ -8,7 +8,7 @@ const OPUS: &[u8] = include_bytes!("../../../src/demo/assets/loop.opus");
 /// Waits until this is the title in a node's log, after sound that ends so.
 async fn is_titled(context: &Context, mark: &str, title: &str) {
     eventually(&format!("the title is {title:?}"), async || {
-        let live = context.air.on_air.all().into_iter().next()?;
+        let live = context.http.on_air.all().into_iter().next()?;
         let has_come = live.with_log(|log| log.frames().any(|frame| frame.data.ends_with(mark.as_bytes())));
         (has_come && live.load().title.text() == title).then_some(())
     })

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 use autoradio_cluster::tls::{TlsFiles, provider};
 use autoradio_machine::Setting;
 use autoradio_node::context::Context;
-use autoradio_policy::health::health;
+use autoradio_placement::health::health;
 use autoradio_proto::admin::MountSettings;
 use bytes::Bytes;
 use hyper::Request;
@@ -168,7 +168,7 @@ async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_en
     assert!(heard == [b"first;", &sent[..]].concat());
     let mut other = station.get("/live").await;
     other.read_u8().await.unwrap();
-    let handed_over = context.air.handover.collect(context.air.on_air.clone(), || context.raft.catalog());
+    let handed_over = context.http.handover.collect(context.http.on_air.clone(), || context.raft.catalog());
     let (saved, other) = tokio::join!(handed_over, rest(other));
     assert!(other.ends_with(";59999;"));
     assert_eq!(saved.map(|saved| (saved.sockets.len(), saved.listening.len())).unwrap(), (0, 2));

@@ -38,7 +38,7 @@ async fn who_is_back_gets_his_mount_though_his_dead_connection_still_has_it() {
         let mut sender = source(cluster.context(index), &mounted, "/live", "User-Agent: butt 1.47\r\n").await;
         sender.write_all(said.as_bytes()).await.unwrap();
         eventually("it is on air", async || {
-            let live = cluster.context(index).air.on_air.all().into_iter().next()?;
+            let live = cluster.context(index).http.on_air.all().into_iter().next()?;
             let newest = live.with_log(|log| log.frames().next_back().map(|frame| frame.data));
             (newest? == said).then_some(())
         })
@@ -61,7 +61,7 @@ async fn a_title_may_come_before_its_source() {
     sender.write_all(b"one;").await.unwrap();
     assert!(read_to(&mut title, "</iceresponse>\n").await.contains("Metadata update successful"));
     eventually("it is in force", async || {
-        let live = context.air.on_air.all().into_iter().next()?;
+        let live = context.http.on_air.all().into_iter().next()?;
         (live.with_log(|log| log.title())?.text() == "First").then_some(())
     })
     .await;

@@ -21,7 +21,7 @@ async fn probes_are_no_listeners_and_old_links_play() {
         assert!(head.contains(line), "{line} in {head}");
     }
     let _person = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
-    assert_eq!(context.air.on_air.all()[0].load().listeners, 1);
+    assert_eq!(context.http.on_air.all()[0].load().listeners, 1);
     for link in ["/live;", "/live/", "/live/;stream.mp3", "/;stream.nsv"] {
         let head = head_of(&mut send(context, &format!("GET {link} HTTP/1.1\r\n\r\n")).await).await;
         assert!(head.contains("Content-Type: audio/mpeg"), "{link}: {head}");

@@ -67,7 +67,7 @@ pub(super) async fn heard(stream: &mut TcpStream, last: u32) -> Vec<u32> {
 }
 
 pub(super) async fn has_frames(context: &Context) {
-    let has = async || context.air.on_air.all().first()?.newest();
+    let has = async || context.http.on_air.all().first()?.newest();
     eventually("frames have come", has).await;
 }
 

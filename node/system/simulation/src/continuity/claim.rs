@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_machine::{Claim, Origin, Revision};
 use autoradio_media::Position;
-use autoradio_policy::{
+use autoradio_placement::{
     epoch,
     fitness::is_alive,
     takeover::{Decision, HolderAnswer, by_priority, by_turn, by_urgency, decide, is_mute, may_be_back},

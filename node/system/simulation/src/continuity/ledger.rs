@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Arguments};
 
 use autoradio_media::{Cut, FrameKind, Position};
-use autoradio_policy::seeded_hash::mix;
+use autoradio_placement::seeded_hash::mix;
 use bytes::Bytes;
 
 use super::{Check, FRAME_US, Report};

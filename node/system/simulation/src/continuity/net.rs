@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_media::{EpochStart, Frame, Position, Progress};
-use autoradio_policy::{Load, takeover::HolderAnswer};
+use autoradio_placement::{Load, takeover::HolderAnswer};
 
 /// Frames of a log, with what its copy needs to append them.
 pub(super) struct Batch {

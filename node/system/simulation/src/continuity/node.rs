@@ -7,7 +7,7 @@ use autoradio_media::{
     Frame, LogError, LogLimits, MountLog, Position,
     playout::{ForkOffset, PlayoutClock},
 };
-use autoradio_policy::{
+use autoradio_placement::{
     ClusterView, Heard, Load, MountLoad,
     claims::{ClaimReport, EXPIRY_MS, Reported},
 };

@@ -7,7 +7,7 @@ use autoradio_media::{
     Cut, EpochStart, Frame, Numbered, Piece, Position, Progress,
     playout::{Regulator, SourceKind, Step, duration, micros},
 };
-use autoradio_policy::{claims::may_contest, fallback, takeover::HolderAnswer};
+use autoradio_placement::{claims::may_contest, fallback, takeover::HolderAnswer};
 
 use super::{
     BUFFER, FRAME_MS, FRAME_US, Planted, at,

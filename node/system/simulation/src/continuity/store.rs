@@ -4,7 +4,7 @@ use autoradio_machine::{
     Applied, Catalog, Command, InitRequest, LeaseId, Machine, Member, Mount, MountName, NodeId, Origin, PutRequest,
     Response, Revision, claim_origin, release_origin,
 };
-use autoradio_policy::claims::EXPIRY_MS;
+use autoradio_placement::claims::EXPIRY_MS;
 
 use super::net::Net;
 use crate::dice::Dice;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use autoradio_machine::{Claim, FALLBACK_PRIORITY, Origin};
-use autoradio_policy::{fallback, relay, takeover::may_return};
+use autoradio_placement::{fallback, takeover::may_return};
+use autoradio_sources::relay::rules as relay;
 
 use super::{
     BUFFER, Planted, at,

@@ -1,0 +1,44 @@
+//! Which nodes one DNS response names.
+//!
+//! Resolvers rotate the addresses of a cached response and clients sort them, so their order cannot carry a weight. Instead a node is
+//! in a share of the responses that follows its free capacity.
+
+use autoradio_machine::NodeId;
+use autoradio_placement::{
+    balance::{Weighted, draw},
+    seeded_hash::Dice,
+};
+
+use super::MAX_ADDRESSES;
+
+/// A node with this share of the largest weight is in as many responses as that node. So nodes of one size are all in every response.
+const EQUAL_FROM_PERCENT: u64 = 75;
+
+/// The nodes of one response.
+pub(super) struct Sample {
+    pub(super) chosen: Vec<NodeId>,
+    /// Added where only one node was chosen: a client needs a second address when that node dies.
+    pub(super) backup: Option<NodeId>,
+}
+
+/// Systematic sampling: the weights are laid end to end, and every node that is hit by one of some evenly spaced points is chosen.
+pub(super) fn sample(mut nodes: Vec<Weighted>, dice: &mut Dice) -> Sample {
+    let largest = nodes.iter().map(|it| it.weight).max().unwrap_or(0);
+    let ceiling = (largest * EQUAL_FROM_PERCENT).div_ceil(100);
+    let total: u64 = nodes.iter().map(|it| it.weight.min(ceiling)).sum();
+    let spacing = ceiling.max(total / MAX_ADDRESSES as u64);
+    dice.shuffle(&mut nodes);
+    let (mut chosen, mut to_point) = (Vec::new(), dice.below(spacing));
+    nodes.retain(|it| {
+        let length = it.weight.min(ceiling);
+        let is_hit = to_point < length;
+        if is_hit {
+            chosen.push(it.node);
+            to_point += spacing;
+        }
+        to_point -= length;
+        !is_hit
+    });
+    let backup = if chosen.len() == 1 { draw(&mut nodes, dice) } else { None };
+    Sample { chosen, backup }
+}

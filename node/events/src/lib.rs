@@ -1,0 +1,96 @@
+//! What a node tells of its work besides numbers: events, and the access log.
+
+mod access_log;
+mod context;
+mod events;
+mod metrics;
+mod request_accounting;
+pub mod rules;
+mod webhooks;
+
+use std::{
+    hash::{BuildHasher, RandomState},
+    io,
+    net::{IpAddr, Ipv6Addr},
+    path::Path,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use self::access_log::AccessLog;
+pub use self::events::{Announced, Events};
+pub use self::request_accounting::Visit;
+pub use self::{context::Context, metrics::Metrics};
+
+/// Starts announcing events and delivering webhooks. Both run until the node stops.
+pub fn start(ctx: &Context) {
+    ctx.lasting.keep("webhook sender", ctx.clone(), |ctx, stop| Box::pin(webhooks::keep(ctx, stop)));
+    ctx.lasting.keep("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
+}
+
+/// Where a node's events and visits go.
+#[derive(Debug)]
+pub struct Reporter {
+    /// What this node announces.
+    pub events: Events,
+    node: String,
+    metrics: Arc<Metrics>,
+    access_log: OnceLock<AccessLog>,
+    plain_addresses: bool,
+    /// Random, and kept nowhere: with the key, all addresses of IPv4 are tried in a minute.
+    key: RandomState,
+    listeners: AtomicU64,
+}
+
+impl Reporter {
+    /// That of the node of this name.
+    #[must_use]
+    pub fn new(node: String, metrics: Arc<Metrics>, plain_addresses: bool) -> Self {
+        let (events, access_log, key, listeners) = Default::default();
+        Self { events, node, metrics, access_log, plain_addresses, key, listeners }
+    }
+
+    /// Writes an access log from now on.
+    ///
+    /// # Errors
+    /// Its thread cannot be started.
+    pub fn log_to(&self, path: &Path) -> io::Result<()> {
+        let log = AccessLog::open(path.to_owned(), self.metrics.access_log_lost_total.clone())?;
+        self.access_log.set(log).map_err(|_| io::Error::other("there is an access log already"))
+    }
+
+    /// Counts audio that was sent to a listener outside a [`Visit`].
+    pub fn count_sent(&self, bytes: u64) {
+        self.metrics.sent_bytes_total.inc_by(bytes);
+    }
+
+    /// An address as it is told. A hash has the form of a private one, since readers of logs want addresses.
+    fn shown(&self, address: IpAddr) -> IpAddr {
+        match address.to_canonical() {
+            plain if self.plain_addresses => plain,
+            plain => Ipv6Addr::from_bits(0xfd << 120 | u128::from(self.key.hash_one(plain))).into(),
+        }
+    }
+
+    /// A number that no other listener has, on any node.
+    fn listener_id(&self) -> u64 {
+        self.key.hash_one(self.listeners.fetch_add(1, Ordering::Relaxed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_hashed_unless_told_otherwise() {
+        let reporter = |plain| Reporter::new(String::new(), Arc::default(), plain);
+        let (one, two, hashing) = ([192, 0, 2, 1].into(), [192, 0, 2, 2].into(), reporter(false));
+        assert_eq!(reporter(true).shown(one), one);
+        assert_eq!(hashing.shown(one), hashing.shown("::ffff:192.0.2.1".parse().unwrap()));
+        assert_ne!(hashing.shown(one), hashing.shown(two));
+        assert_ne!(hashing.shown(one), reporter(false).shown(one));
+    }
+}

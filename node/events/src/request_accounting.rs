@@ -1,0 +1,169 @@
+//! One request, from its head to its end: counted, announced if it is a listener's, and written to the access log.
+
+use std::{
+    net::IpAddr,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use autoradio_icy::head::{RequestHead, Version, first_chars};
+use autoradio_machine::{MountName, Topic};
+use autoradio_text::{redact, sanitize};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Reporter;
+use crate::rules::{Details, Event};
+
+/// What is kept of a header, for each of some ten thousand listeners; browsers' names have half of it.
+const FIELD_CHARS_MAX: usize = 256;
+
+/// A request that is being served. It ends when this is dropped.
+#[derive(Serialize, Deserialize)]
+pub struct Visit {
+    /// `None` on its way to the next process.
+    #[serde(skip)]
+    reporter: Option<Arc<Reporter>>,
+    from: IpAddr,
+    began: SystemTime,
+    /// Request line and referer, where there is an access log.
+    asked: Option<Box<[String; 2]>>,
+    user_agent: Arc<str>,
+    /// `None` until it is answered.
+    status: Option<u16>,
+    sent_bytes: u64,
+    listener: Option<(u64, MountName)>,
+}
+
+impl Visit {
+    pub fn begin(reporter: &Arc<Reporter>, from: IpAddr, head: &RequestHead) -> Self {
+        let asked =
+            |_| Box::new([request_line(head), field(&redact::bare_url(head.header("referer").unwrap_or_default()))]);
+        let mut visit = Self::of_many_requests(reporter, from, head.user_agent());
+        visit.asked = reporter.access_log.get().map(asked);
+        visit
+    }
+
+    /// That of a listener of HLS, whose requests are in the access log each by itself.
+    pub fn of_many_requests(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
+        Self {
+            reporter: Some(reporter.clone()),
+            from,
+            began: SystemTime::now(),
+            asked: None,
+            user_agent: first_chars(user_agent, FIELD_CHARS_MAX).into(),
+            status: None,
+            sent_bytes: 0,
+            listener: None,
+        }
+    }
+
+    /// What its program calls itself.
+    pub fn user_agent(&self) -> Arc<str> {
+        self.user_agent.clone()
+    }
+
+    /// It is answered with this status and so many bytes.
+    pub fn answered(&mut self, status: u16, sent_bytes: u64) {
+        (self.status, self.sent_bytes) = (Some(status), sent_bytes);
+        let Some(reporter) = &self.reporter else { return };
+        reporter.metrics.responses_total.get_or_create(&[("code", status)]).inc();
+    }
+
+    /// It is answered with these bytes, which begin with a status line, and so many more.
+    pub fn answered_with(&mut self, answer: &[u8], more_bytes: usize) {
+        let code = answer.split(|byte| *byte == b' ').nth(1);
+        if let Some(status) = code.and_then(|code| str::from_utf8(code).ok()?.parse().ok()) {
+            self.answered(status, (answer.len() + more_bytes) as u64);
+        }
+    }
+
+    /// It is sent a mount's sound from now on. Who only looks is no listener.
+    pub fn listens(mut self, mount: &MountName, is_probe: bool) -> Self {
+        self.answered(200, 0);
+        if !is_probe && let Some(reporter) = &self.reporter {
+            reporter.metrics.listener_wait.observe(self.age());
+            self.listener = Some((reporter.listener_id(), mount.clone()));
+            self.announce(Topic::ListenerIn, Details::default());
+        }
+        self
+    }
+
+    /// The listener leaves its mount, and comes to this one.
+    pub fn moves_to(&mut self, mount: &MountName) {
+        self.announce(Topic::ListenerOut, Details::default());
+        self.listener = self.reporter.as_ref().map(|reporter| (reporter.listener_id(), mount.clone()));
+        self.announce(Topic::ListenerIn, Details::default());
+    }
+
+    /// It was sent so much more sound.
+    pub fn sent(&mut self, bytes: u64) {
+        self.sent_bytes += bytes;
+        let Some(reporter) = &self.reporter else { return };
+        reporter.metrics.sent_bytes_total.inc_by(bytes);
+    }
+
+    /// The next process has it, and tells of its end.
+    pub fn handed_over(&mut self) {
+        self.reporter = None;
+    }
+
+    /// It comes from the process before.
+    pub fn resume(&mut self, reporter: &Arc<Reporter>) {
+        self.reporter = Some(reporter.clone());
+    }
+
+    fn age(&self) -> Duration {
+        self.began.elapsed().unwrap_or_default()
+    }
+
+    fn announce(&self, event: Topic, details: Details) {
+        let Some(reporter) = &self.reporter else { return };
+        let Some((id, mount)) = &self.listener else { return };
+        let details = Details {
+            mount: Some(mount.to_string()),
+            address: Some(reporter.shown(self.from).to_string()),
+            user_agent: Some(self.user_agent.to_string()),
+            ..details
+        };
+        let node = reporter.node.clone();
+        reporter.events.announce(Event { event, id: format!("{id:016x}"), node, details });
+    }
+}
+
+impl Drop for Visit {
+    fn drop(&mut self) {
+        let Some(reporter) = &self.reporter else { return };
+        let (stayed, bytes) = (self.age(), self.sent_bytes);
+        if self.listener.is_some() {
+            reporter.metrics.listener_session.observe(stayed);
+            let details = Details { duration_s: Some(stayed.as_secs()), sent_bytes: Some(bytes), ..Details::default() };
+            self.announce(Topic::ListenerOut, details);
+        }
+        if let (Some(log), Some([request, referer]), Some(status)) =
+            (reporter.access_log.get(), self.asked.as_deref(), self.status)
+        {
+            // Icecast's form: Apache's "combined", and the seconds that it lasted.
+            let (from, time) = (reporter.shown(self.from), Timestamp::now().strftime("%d/%b/%Y:%H:%M:%S %z"));
+            let (agent, seconds) = (field(&self.user_agent), stayed.as_secs());
+            log.write(format!(
+                "{from} - - [{time}] \"{request}\" {status} {bytes} \"{referer}\" \"{agent}\" {seconds}\n"
+            ));
+        }
+    }
+}
+
+fn request_line(head: &RequestHead) -> String {
+    let version = match head.version {
+        Version::Http10 => "HTTP/1.0",
+        Version::Http11 => "HTTP/1.1",
+        Version::Ice10 => "ICE/1.0",
+    };
+    format!("{} {} {version}", field(&head.method), field(&redact::bare_url(&head.path)).replace(' ', "%20"))
+}
+
+/// Text that can end neither its field nor its line.
+fn field(text: &str) -> String {
+    let harmless = |c: char| if sanitize::is_unsafe(c) || matches!(c, '"' | '\\') { '.' } else { c };
+    if text.is_empty() { "-".into() } else { text.chars().take(FIELD_CHARS_MAX).map(harmless).collect() }
+}

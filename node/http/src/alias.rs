@@ -1,0 +1,144 @@
+//! Other addresses of a mount: links of SHOUTcast's time, and those with a slash too many. A mount of just that name comes first.
+
+use autoradio_icy::head::RequestHead;
+use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_text::shell;
+
+use crate::{
+    hls::rules as hls,
+    route::{Route, route_among},
+};
+
+/// SHOUTcast's pages for everybody.
+pub const SHOUTCAST_PAGES: [&str; 3] = ["/stats", "/7.html", "/currentsong"];
+
+/// What a request is for, among these mounts. Its path becomes the one that is meant.
+#[must_use]
+pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
+    let route = |head: &RequestHead| route_among(head, &|mount| catalog.mounts.contains_key(mount));
+    let direct = route(head);
+    let is_there = match &direct {
+        Route::Listen { mount, .. }
+        | Route::Playlist { mount, .. }
+        | Route::Source { mount, .. }
+        | Route::Numbered(mount) => catalog.mounts.contains_key(mount),
+        _ => false,
+    };
+    if is_there {
+        return direct;
+    }
+    let is_read = matches!(head.method.as_str(), "GET" | "HEAD");
+    if let Some((mount, resource)) = hls::resource(&head.path).filter(|_| is_read)
+        && (catalog.mounts.contains_key(&mount) || mount.check_not_reserved().is_ok())
+    {
+        return Route::Hls(mount, resource);
+    }
+    let stem = head.path.split(';').next().unwrap_or_default();
+    let segments: Vec<&str> = stem.split('/').filter(|segment| !segment.is_empty()).collect();
+    let path = format!("/{}", segments.join("/"));
+    let chosen = || meant(catalog, head).map(|mount| mount.to_string());
+    let path = match segments[..] {
+        _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path),
+        _ if !is_read => None,
+        _ if SHOUTCAST_PAGES.contains(&head.path.as_str()) => return Route::Http,
+        [] if head.path.contains(';') || head.wants_icy_metadata() => chosen(),
+        ["listen.pls"] => chosen().map(|mount| mount + ".pls"),
+        ["listen.m3u"] => chosen().map(|mount| mount + ".m3u"),
+        ["stream", sid] => sid.parse().ok().and_then(|sid| of_sid(catalog, sid)).map(|mount| mount.to_string()),
+        ["admin.cgi"] => {
+            let mount = chosen();
+            head.query.extend(mount.map(|mount| ("mount".to_owned(), mount)));
+            None
+        }
+        _ => None,
+    };
+    if let Some(path) = path {
+        head.path = path;
+    }
+    route(head)
+}
+
+/// The mount that a request in SHOUTcast's form means: by `mount=`, by `sid=`, else that of stream id 1.
+#[must_use]
+pub fn meant(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
+    match head.parameter("mount") {
+        Some(name) => MountName::parse(name).ok().filter(|mount| catalog.mounts.contains_key(mount)),
+        None => of_sid(catalog, head.parameter("sid").map_or(Ok(1), str::parse).ok()?),
+    }
+}
+
+/// The mount with this stream id. Where none has 1, that is the only mount, or the only one on air.
+fn of_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
+    let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
+    let only = match (sid, catalog.mounts.len(), catalog.origins.len()) {
+        (1, 1, _) => catalog.mounts.keys().next(),
+        (1, _, 1) => catalog.origins.keys().next(),
+        _ => None,
+    };
+    set.or(only).cloned()
+}
+
+/// Refuses a stream id that another mount has.
+///
+/// # Errors
+/// Which one that is.
+pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
+    let Some(sid) = mount.sid else { return Ok(()) };
+    match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
+        Some((other, _)) => Err(format!(
+            "{other} has sid {sid} already; radioctl edit-mount {} --clear sid frees it",
+            shell::quote(other)
+        )),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use autoradio_icy::head::{HeadResult, parse_head};
+    use autoradio_placement::example::name;
+
+    fn found(mounts: &[(&str, Option<u32>)], target: &str) -> Option<String> {
+        let mut catalog = Catalog::default();
+        for (mount, sid) in mounts {
+            catalog.mounts.insert(name(mount), Mount { sid: *sid, ..Mount::default() }.into());
+        }
+        let HeadResult::Head { mut head, .. } = parse_head(format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes()) else {
+            panic!("{target}")
+        };
+        match resolve(&catalog, &mut head) {
+            Route::Listen { mount, .. } | Route::Playlist { mount, .. } | Route::Metadata { mount, .. } => {
+                catalog.mounts.contains_key(&mount).then(|| mount.to_string())
+            }
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn a_stored_mount_takes_precedence_over_a_later_page() {
+        for link in
+            ["/player.js", "/_stream/player.js", "/player.js.m3u", "/admin/metadata?mode=updinfo&mount=/player.js"]
+        {
+            assert_eq!(found(&[("/player.js", None)], link).as_deref(), Some("/player.js"), "{link}");
+        }
+        let HeadResult::Head { mut head, .. } = parse_head(b"GET /player.js HTTP/1.1\r\n\r\n") else { panic!() };
+        assert_eq!(resolve(&Catalog::default(), &mut head), Route::Http);
+    }
+
+    #[test]
+    fn old_links_lead_to_the_mount() {
+        let links = "/a; /a/ //a /a/; /a/;stream.mp3 /a;stream.nsv /; /;stream.nsv /;stream/1 /stream/1/ /listen.pls?sid=1 /admin.cgi?mode=updinfo";
+        for link in links.split(' ') {
+            assert_eq!(found(&[("/a", None)], link).as_deref(), Some("/a"), "{link}");
+            assert_eq!(found(&[("/0", None), ("/a", Some(1))], link).as_deref(), Some("/a"), "{link}");
+        }
+        for link in ["/", "/b;", "/stats", "/stream/2"] {
+            assert_eq!(found(&[("/a", None)], link), None, "{link}");
+        }
+        assert_eq!(found(&[("/a", None), ("/b", None)], "/;"), None);
+        for own in ["/a;b", "/stats"] {
+            assert_eq!(found(&[("/a", None), (own, None)], own).as_deref(), Some(own));
+        }
+    }
+}

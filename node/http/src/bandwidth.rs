@@ -1,0 +1,105 @@
+//! Reservations of this node's bandwidth. The arithmetic is in [`autoradio_policy::bandwidth`].
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use autoradio_machine::MountName;
+use autoradio_media::{MountLog, hls::SEGMENT_S};
+use autoradio_placement::{
+    ClusterView, MountLoad,
+    bandwidth::{Ledger, Limit, Room, listener_bytes_per_s, reported_bits_per_s, with_overhead},
+};
+use autoradio_stream::logs::{Burst, OnAir};
+use tokio::time::Instant;
+
+/// The burst of a listener in a crowd. It lasts until the next write, so it adds nothing to the listener's need.
+pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
+
+/// This node's `--bwlimit`, and how much of it is needed. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Bandwidth(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    limit: Limit,
+    started: Instant,
+    ledger: Mutex<Ledger>,
+}
+
+/// One listener's bandwidth. Dropping it frees the bandwidth.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    bandwidth: Bandwidth,
+    mount: MountName,
+    bytes_per_s: u64,
+}
+
+impl Bandwidth {
+    /// Nothing is reserved yet.
+    #[must_use]
+    pub fn new(limit: Limit) -> Self {
+        Self(Arc::new(Inner { limit, started: Instant::now(), ledger: Mutex::default() }))
+    }
+
+    /// Reserves bandwidth for a listener, also beyond the limit, and returns what room there was for it.
+    pub(crate) fn reserve(&self, on_air: &OnAir, view: &ClusterView, mount: &MountName) -> (Reservation, Room) {
+        let bits_per_s = match reported_bits_per_s(view, mount) {
+            // A source that has just connected is in no report yet.
+            0 => on_air.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s)),
+            reported => reported,
+        };
+        let needed_bytes_per_s = self.ledger().add_listener(mount, bits_per_s);
+        let more_bytes_per_s = listener_bytes_per_s(bits_per_s);
+        let room = self.0.limit.room(needed_bytes_per_s.saturating_sub(more_bytes_per_s), more_bytes_per_s);
+        (Reservation { bandwidth: self.clone(), mount: mount.clone(), bytes_per_s: more_bytes_per_s }, room)
+    }
+
+    /// Whether the remaining bandwidth is kept for addresses that have few listeners.
+    pub(crate) fn is_scarce(&self) -> bool {
+        self.0.limit.is_scarce(self.ledger().needed_bytes_per_s())
+    }
+
+    /// Counts a client group's request for an HLS segment of this size.
+    pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, group: u64, bytes: usize) {
+        self.ledger().add_fetch(mount, (segment, group), bytes as u64 / SEGMENT_S, self.now_ms());
+    }
+
+    /// Updates the need with the bit rates of this node's `mounts`, the local Icecast's listeners, and the rate at which audio is sent
+    /// to other nodes. Returns it in bytes per second. It is called for each load report.
+    pub fn refresh(&self, on_air: &OnAir, mounts: &BTreeMap<MountName, MountLoad>, to_nodes_bytes_per_s: u64) -> u64 {
+        let at_icecast = mounts.iter().filter(|(_, log)| log.listeners > 0).map(|(mount, log)| {
+            u64::from(on_air.heard_beside(mount)).saturating_mul(listener_bytes_per_s(log.bitrate_bits_per_s))
+        });
+        let other_bytes_per_s = at_icecast.fold(with_overhead(to_nodes_bytes_per_s), u64::saturating_add);
+        let bits_per_s = |mount: &MountName| mounts.get(mount).map_or(0, |log| log.bitrate_bits_per_s);
+        self.ledger().refresh(bits_per_s, other_bytes_per_s, self.now_ms())
+    }
+
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.0.ledger.lock().expect("nothing panics while it holds the ledger")
+    }
+}
+
+impl Reservation {
+    /// Whether the listener gets this burst. If not, it gets [`SHORT_BURST`].
+    pub(crate) fn try_burst(&self, burst: Burst) -> bool {
+        let (bandwidth, (least_us, least_bytes)) = (&self.bandwidth, burst.least(None));
+        let bytes = (self.bytes_per_s.saturating_mul(least_us) / 1_000_000).max(least_bytes as u64);
+        let limit = bandwidth.0.limit.bytes_per_s().filter(|_| !bandwidth.0.limit.is_guess);
+        matches!(burst, Burst::Of(time) if time <= SHORT_BURST)
+            || limit.is_none_or(|limit| bandwidth.ledger().try_add_burst(bytes, limit, bandwidth.now_ms()))
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.bandwidth.ledger().remove_listener(&self.mount);
+    }
+}

@@ -1,0 +1,78 @@
+//! What the HTTP server's handlers need from the rest of the node.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
+use autoradio_events::Reporter;
+use autoradio_icecast::SharedState;
+use autoradio_icy::forwarded::TrustedProxy;
+use autoradio_runtime::{connection_limits::Fair, open_files::Places, supervisor::Lasting};
+use autoradio_sources::Transcoders;
+use autoradio_stream::{logs::OnAir, origin::Claims};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, handover::Handover};
+
+/// The settings of the HTTP server's handlers.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The node's name.
+    pub name: String,
+    /// The addresses of the HTTP server.
+    pub http_listen: Vec<SocketAddr>,
+    /// The addresses of the HTTPS server.
+    pub https_listen: Vec<SocketAddr>,
+    /// The local Icecast's address.
+    pub icecast_listen: SocketAddr,
+    /// Whether the node serves `/PATH` itself. Otherwise it redirects to an Icecast, which also accepts sources.
+    pub icecast_proxy: bool,
+    /// The maximum number of listeners.
+    pub max_clients: u32,
+    /// Proxies whose `X-Forwarded-For` and PROXY headers are trusted.
+    pub trusted_proxies: Vec<TrustedProxy>,
+    /// The connection limit of each kind.
+    pub places: Places,
+}
+
+/// The handles shared by the HTTP server's handlers. Cheap to clone.
+#[derive(Clone)]
+pub struct Context {
+    /// The settings from the command line.
+    pub config: Arc<Config>,
+    /// Claims mounts for sources on this node.
+    pub claims: Claims,
+    /// The replicated state, and the handle that changes it.
+    pub raft: RaftHandle,
+    /// The current view of the cluster.
+    pub view: ViewHandle,
+    /// Connections to the other nodes.
+    pub peers: Peers,
+    /// This node's mount logs.
+    pub on_air: OnAir,
+    /// The certificate for HTTPS.
+    pub certificate: PublicCertificate,
+    /// Whether the HTTPS ports are open.
+    pub https_ports: HttpsPorts,
+    /// Limits the number of listeners, of every kind.
+    pub listener_places: Fair,
+    /// The bandwidth reserved for listeners.
+    pub bandwidth: Bandwidth,
+    /// The HLS listeners that this node knows.
+    pub hls: HlsListeners,
+    /// Connections that are passed to the next process.
+    pub handover: Arc<Handover>,
+    /// The transcoders that this node runs.
+    pub transcoders: Transcoders,
+    /// The state of the local Icecast.
+    pub icecast_state: SharedState,
+    /// The metrics of this crate.
+    pub metrics: Arc<Metrics>,
+    /// Receives events and access log entries.
+    pub reporter: Arc<Reporter>,
+    /// Cancelled when the node stops.
+    pub stop: CancellationToken,
+    /// Owns tasks that end by themselves.
+    pub tasks: TaskTracker,
+    /// Restarts tasks that must run for as long as the node does.
+    pub lasting: Lasting,
+}

@@ -1,0 +1,262 @@
+//! `/PATH.m3u8` and `/PATH.hls/…`. No connection outlives its answer, so that a player finds another node with its next request.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_icy::{
+    head::first_chars,
+    response_heads::{Caching, Refuse, head_of_file},
+};
+use autoradio_machine::{Mount, MountName};
+use autoradio_media::{
+    Track,
+    hls::{SEGMENT_S, Segment, extension, playlist},
+};
+use autoradio_placement::bandwidth::Room;
+use autoradio_proto::peer::Fetch;
+use autoradio_runtime::date;
+use autoradio_stream::logs::{AGENT_CHARS_MAX, Listed, Window};
+use autoradio_text::shell;
+use bytes::Bytes;
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    bandwidth::Reservation,
+    context::Context,
+    hls::{
+        is_counted,
+        rules::{Resource, household, sound_of, variant_uri},
+    },
+    server::{
+        FrontError,
+        connection::{Front, Request},
+        listener::hold::{hold_of, is_heard},
+        listener_admission::{Offer, Rejection, check_audio, check_mount},
+    },
+};
+
+/// With fewer, a player has nothing in hand when it asks for the next.
+const SEGMENTS_MIN: usize = 2;
+/// How long a request is held for what is on its way: a new mount's first segments, and less than hls.js waits for its first playlist.
+const HOLD_LIMIT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// A MIME type and a body.
+type File = (&'static str, Bytes);
+
+/// Who is new here must not begin in a log that is behind; who listens is glad of each segment that it has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Asker {
+    New,
+    Listening,
+}
+
+/// Answers one request.
+pub(crate) async fn serve(
+    front: &Front,
+    request: Request,
+    mount: MountName,
+    resource: Resource,
+) -> Result<(), FrontError> {
+    let (ctx, head, ip) = (front.context(), &request.head, request.from.ip());
+    let user_agent = first_chars(head.user_agent(), AGENT_CHARS_MAX).to_owned();
+    let household = household(ip, &user_agent, head.header("x-playback-session-id").unwrap_or_default());
+    let found = async {
+        let settings = front.mount(&mount).await.ok_or(Refuse::UnknownMount)?;
+        let arrival = admit(front, &request, (&mount, &settings), household).await?;
+        let asker = if arrival.is_some() { Asker::New } else { Asker::Listening };
+        let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
+        let file = file(ctx, (&mount, &settings), resource, checksum, asker).await?;
+        // Only now: who was refused because the log is behind is still new when he asks again.
+        if let Some(bandwidth) = arrival {
+            ctx.hls.admit(&mount, household, ip, bandwidth);
+        }
+        Ok::<_, Rejection>(file)
+    };
+    let (content_type, mut body) = match found.await {
+        Ok(file) => file,
+        Err(rejection) => return rejection.send(request).await,
+    };
+    let caching = match resource {
+        Resource::Playlist | Resource::Variants => Caching::Briefly,
+        // Without its checksum, a number may name another segment after a partition.
+        Resource::Segment(_) if head.parameter("v").is_none() => Caching::Never,
+        Resource::Segment(_) | Resource::Init(_) => Caching::Immutable,
+    };
+    let answer =
+        head_of_file(&date::now(), content_type, Some(body.len()), caching, head.header("authorization").is_some());
+    if head.method == "HEAD" {
+        body.clear();
+    }
+    if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
+        // Before the write, which takes long on a link that is nearly full.
+        ctx.bandwidth.count_fetch(&mount, segment, household, body.len());
+        ctx.hls.end_arrival(&mount, household);
+    }
+    let _at_work = request.guest.work();
+    request.answer_with_body(&answer, &body).await?;
+    if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
+        ctx.reporter.count_sent(body.len() as u64);
+        ctx.hls.fetched(&mount, Fetch { household, segment, ip: ip.to_canonical().to_string(), user_agent });
+    }
+    Ok(())
+}
+
+/// Returns the bandwidth for a household that is new at this node, and `None` for one that it serves already.
+async fn admit(
+    front: &Front,
+    request: &Request,
+    (mount, settings): (&MountName, &Mount),
+    household: u64,
+) -> Result<Option<Reservation>, Rejection> {
+    let ctx = front.context();
+    if ctx.hls.is_kicked(mount, household) {
+        return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()).into());
+    }
+    check_audio(ctx, mount)?;
+    if !is_heard(front, mount, settings, hold_of(ctx, mount)).await {
+        return Err(Refuse::SilentMount.into());
+    }
+    if ctx.hls.returns(mount, household) {
+        return Ok(None);
+    }
+    if let Err(refuse) = check_mount(ctx, settings, mount)
+        && !is_counted(ctx, mount, household).await
+    {
+        return Err(refuse.into());
+    }
+    let offer = Offer::new(ctx, request.from.ip(), &ctx.raft.with_catalog(|catalog| sound_of(catalog, mount)));
+    // A redirect would tie a player that is already listening to one node, and so cost it its failover.
+    if offer.room() == Room::Reserve && is_counted(ctx, mount, household).await {
+        return Ok(Some(offer.accept_counted()?));
+    }
+    // Some players request the first URL again for each playlist. The seed sends them to the same node each time.
+    offer.check_redirect(front, request, mount, household)?;
+    if offer.room() > Room::Reserve && is_counted(ctx, mount, household).await {
+        return Ok(Some(offer.accept_counted()?));
+    }
+    // The slot is given back: the player gets one at the node that counts it.
+    Ok(Some(offer.accept()?.bandwidth))
+}
+
+/// `checksum` is the parameter `v` of a segment's URL. Playlists of earlier versions have none.
+async fn file(
+    ctx: &Context,
+    (mount, settings): (&MountName, &Mount),
+    resource: Resource,
+    checksum: Result<Option<u32>, Refuse>,
+    asker: Asker,
+) -> Result<File, Refuse> {
+    let window = |mount| {
+        let catalog = ctx.raft.catalog();
+        ctx.hls.window(&ctx.on_air, &catalog, &sound_of(&catalog, mount))
+    };
+    let until = Instant::now() + HOLD_LIMIT;
+    match resource {
+        Resource::Playlist => {
+            let listed = listed(ctx, || window(mount), until, asker).await?;
+            Ok((playlist::CONTENT_TYPE, listed.playlist(mount)))
+        }
+        Resource::Variants => {
+            let (catalog, mut variants) = (ctx.raft.catalog(), Vec::new());
+            let on_air = settings.variants.iter().filter(|variant| catalog.origins.contains_key(*variant));
+            for variant in std::iter::once(mount).chain(on_air) {
+                match listed(ctx, || window(variant), until, asker).await {
+                    Ok(listed) => variants.push((variant_uri(mount, variant), listed.segments.clone())),
+                    Err(refuse) if variant == mount => return Err(refuse),
+                    Err(_) => {}
+                }
+            }
+            Ok((playlist::CONTENT_TYPE, playlist::multivariant(&variants).into()))
+        }
+        Resource::Segment(number) => {
+            let is_near = |newest: u64| (newest.saturating_sub(1)..=newest + SEGMENTS_MIN as u64).contains(&number);
+            let (window, checksum) = (window(mount), checksum?);
+            let find = || window.segment(&ctx.view.now(), number, checksum);
+            let segment = match held(ctx, &window, until, find, is_near).await {
+                // The segment has come, with other bytes.
+                Err(_) if window.segment(&ctx.view.now(), number, None).is_some() => return Err(no_such_segment()),
+                segment => segment?,
+            };
+            Ok((segment.content_type(), segment.data))
+        }
+        Resource::Init(name) => {
+            let has_it = |segment: &Segment| segment.init.as_ref().is_some_and(|(its, _)| *its == name);
+            let window = window(mount);
+            let segment = held(ctx, &window, until, || window.find(&ctx.view.now(), has_it), |_| true).await?;
+            Ok((segment.content_type(), segment.init.unwrap_or_default().1))
+        }
+    }
+}
+
+/// What a playlist has, once that is enough to begin with.
+async fn listed(
+    ctx: &Context,
+    window: impl Fn() -> Arc<Window>,
+    until: Instant,
+    asker: Asker,
+) -> Result<Arc<Listed>, Refuse> {
+    loop {
+        // Anew each time: a sibling in AAC may have been made meanwhile.
+        let window = window();
+        let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
+        check_audio(ctx, live.name())?;
+        let is_past = listed.is_behind && asker == Asker::New;
+        // After a partition the playlist starts again with one segment, and a player that is listening needs it at once.
+        let enough = if asker == Asker::New { SEGMENTS_MIN } else { 1 };
+        if listed.segments.len() >= enough && !is_past {
+            return Ok(listed);
+        }
+        if live.live()
+            && live.with_log(|log| {
+                log.join_point(0).is_some() && Track::of(log).and_then(|track| extension(track.codec)).is_none()
+            })
+        {
+            let mount = live.name();
+            let why = format!(
+                "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {} --hls-aac transcodes it",
+                shell::quote(mount)
+            );
+            return Err(Refuse::Other(404, why));
+        }
+        if Instant::now() >= until {
+            return if listed.segments.is_empty() || is_past { Err(not_yet()) } else { Ok(listed) };
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// A segment, waited for where it may be on its way: ffmpeg and mpv skip one that is answered 404. It is, while the log is being
+/// copied, and where it `is_near` the number of the one that is open.
+async fn held(
+    ctx: &Context,
+    window: &Window,
+    until: Instant,
+    find: impl Fn() -> Option<Segment>,
+    is_near: impl Fn(u64) -> bool,
+) -> Result<Segment, Refuse> {
+    let mut may_come = true;
+    while Instant::now() < until {
+        if let Some(segment) = find() {
+            return Ok(segment);
+        }
+        check_audio(ctx, window.live().name())?;
+        if !may_come {
+            return Err(no_such_segment());
+        }
+        let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
+        may_come =
+            window.live().lacks_history() || window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
+        sleep(LOOK_EVERY).await;
+    }
+    Err(not_yet())
+}
+
+fn no_such_segment() -> Refuse {
+    Refuse::Other(404, "there is no such segment, or no more; the playlist names those that there are".into())
+}
+
+fn not_yet() -> Refuse {
+    Refuse::Busy(
+        "no segment has come for a while: the mount's source or transcoder sends nothing, or this node lags".into(),
+    )
+}

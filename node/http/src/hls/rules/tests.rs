@@ -1,0 +1,92 @@
+use autoradio_machine::{Catalog, Mount};
+use autoradio_placement::example::{Example, name};
+
+use super::*;
+
+#[test]
+fn paths_and_the_uris_between_them() {
+    for (path, found) in [
+        ("/a/live.mp3.m3u8", Some(Resource::Playlist)),
+        ("/a/live.mp3.hls/variants.m3u8", Some(Resource::Variants)),
+        ("/a/live.mp3.hls/17.mp3", Some(Resource::Segment(17))),
+        ("/a/live.mp3.hls/4.mp4", Some(Resource::Init(4))),
+        ("/a/live.mp3.hls/x.mp3", None),
+        ("/a/live.mp3/17.mp3", None),
+        ("/.m3u8", None),
+    ] {
+        assert_eq!(resource(path), found.map(|it| (name("/a/live.mp3"), it)), "{path}");
+    }
+    assert_eq!(folder_uri(&name("/a/ü:b")), "%C3%BC%3Ab.hls");
+    assert_eq!(variant_uri(&name("/a/b"), &name("/low")), "../../low.m3u8");
+}
+
+#[test]
+fn a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow() {
+    let mut it = Example::nodes(3);
+    it.view.me = 1;
+    let listed =
+        |it: &Example| [false, true].map(|is_overdue| is_replicated(&it.view, &name("/a"), (7, 10), is_overdue));
+    assert_eq!(listed(&it), [true, true], "nobody else has the mount");
+    it.log("/a", 2, 7, 9);
+    it.log("/a", 3, 7, 9);
+    assert_eq!(listed(&it), [false, false]);
+    it.log("/a", 2, 8, 0);
+    assert_eq!(listed(&it), [false, true]);
+    it.heard(3).age_ms = 2_000;
+    assert_eq!(listed(&it), [true, true]);
+}
+
+#[test]
+fn all_nodes_agree_on_who_counts_and_twins_are_two() {
+    let mut it = Example::nodes(5);
+    (1..=5).for_each(|node| it.load(node).counts_hls = true);
+    let households: Vec<_> = (0..100).map(|n| household([192, 0, 2, n].into(), "mpv", "")).collect();
+    let counting = |it: &Example, me| {
+        let view = ClusterView { me, ..it.view.clone() };
+        households.iter().map(|household| CountingNodes::of(&view).node_for(*household)).collect::<Vec<_>>()
+    };
+    let before = counting(&it, 1);
+    assert!(before == counting(&it, 2) && (1..=5).all(|node| before.contains(&node)));
+    it.heard(3).age_ms = 60_000;
+    assert!(before.iter().zip(counting(&it, 1)).all(|(before, after)| (*before == 3) == (*before != after)));
+    let mut seats = Seats::default();
+    assert_eq!([5, 6, 5, 7, 6, 7].map(|segment| seats.take(segment)), [0, 0, 1, 0, 1, 1]);
+}
+
+#[test]
+fn a_small_node_counts_few_households_once_all_nodes_use_weights() {
+    let mut it = Example::nodes(3);
+    for (id, max_clients) in [(1, 1_000), (2, 1_000), (3, 100)] {
+        it.member(id).public.max_clients = max_clients;
+        (it.load(id).counts_hls, it.load(id).needed_bytes_per_s) = (true, Some(0));
+    }
+    let nodes = CountingNodes::of(&it.view);
+    assert!((70..130).contains(&(0..2_100).filter(|household| nodes.node_for(*household) == 3).count()));
+    it.load(2).needed_bytes_per_s = None;
+    let (nodes, mix) = (CountingNodes::of(&it.view), autoradio_placement::seeded_hash::mix);
+    let of_earlier_version = |household: u64| (1..=3).max_by_key(|id| mix(household ^ mix(*id)));
+    assert!((0..2_100).all(|household| Some(nodes.node_for(household)) == of_earlier_version(household)));
+}
+
+#[test]
+fn a_sibling_comes_and_goes_with_the_wish_for_it() {
+    let (mut catalog, live) = (Catalog::default(), name("/live.ogg"));
+    let wants = Mount { hls_aac: true, ..Mount::default() };
+    catalog.mounts.insert(live.clone(), wants.clone().into());
+    let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else { panic!("none is made") };
+    assert_eq!((made.check(), sound_of(&catalog, &live)), (Ok(()), live.clone()));
+    catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
+    assert_eq!((sibling_changes(&catalog), sound_of(&catalog, &live)), (vec![], name("/live.ogg.aac")));
+    catalog.mounts.remove(&live);
+    assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
+    catalog.mounts.insert(sibling.clone(), Mount::default().into());
+    assert!(sibling_changes(&catalog).is_empty() && check(&catalog, &live, &wants).is_err());
+}
+
+#[test]
+fn a_variant_has_to_be_there_when_it_is_named_and_no_longer() {
+    let (mut catalog, high) = (Catalog::default(), Mount { variants: vec![name("/low")], ..Mount::default() });
+    assert!(check(&catalog, &name("/high"), &high).is_err());
+    catalog.mounts.insert(name("/high"), high.clone().into());
+    assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
+}

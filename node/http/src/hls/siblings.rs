@@ -1,0 +1,58 @@
+//! On the leader, makes the siblings in AAC that mounts want, and deletes those that they want no more.
+
+use std::time::Duration;
+
+use autoradio_machine::{
+    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Op, PutRequest, TxnRequest,
+};
+use autoradio_runtime::backoff::jittered;
+use autoradio_stream::mount_index::Mounts;
+use bytes::Bytes;
+use tokio::time::sleep;
+
+use crate::{
+    context::Context,
+    hls::rules::{SiblingChange, sibling_changes},
+};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Never returns.
+pub(crate) async fn keep(ctx: &Context) {
+    let mut settled = Mounts::new();
+    loop {
+        sleep(jittered(LOOK_EVERY)).await;
+        let catalog = ctx.raft.catalog();
+        if !ctx.raft.leads() || catalog.mounts.ptr_eq(&settled) {
+            continue;
+        }
+        let changes = sibling_changes(&catalog);
+        if changes.is_empty() {
+            settled = catalog.mounts.clone();
+        }
+        for change in changes {
+            if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
+                tracing::info!(%error, "a mount's sibling in AAC is left for later");
+                // A refusal concerns this mount only.
+                if error.refusal().is_none() {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Does nothing where somebody has written that mount since.
+fn command(catalog: &Catalog, change: SiblingChange) -> Command {
+    let (key, op) = match change {
+        SiblingChange::Create(name, mount) => {
+            (name.key(), Op::Put(PutRequest { key: name.key(), value: mount.to_json(), ..PutRequest::default() }))
+        }
+        SiblingChange::Delete(name) => {
+            (name.key(), Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }))
+        }
+    };
+    let target = CompareTarget::Mod(catalog.revision + 1);
+    let unchanged = Compare { key, range_end: Bytes::new(), result: CompareResult::Less, target };
+    Command::Txn(TxnRequest { compare: vec![unchanged], success: vec![op], failure: Vec::new() })
+}

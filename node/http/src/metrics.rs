@@ -1,0 +1,54 @@
+//! The Prometheus metrics of this crate.
+
+use prometheus_client::{
+    metrics::{counter::Counter, gauge::Gauge},
+    registry::Registry,
+};
+
+/// The Prometheus metrics of this crate.
+#[derive(Debug, Default)]
+pub struct Metrics {
+    /// Listeners now.
+    pub listeners: Gauge,
+    /// Listeners let in since start.
+    pub listeners_total: Counter,
+    /// Times that a listener fell so far behind that it missed sound, or was dropped.
+    pub slow_listeners_total: Counter,
+    /// Sources accepted.
+    pub sources_total: Counter,
+    /// Source requests refused (401, 403, 404).
+    pub sources_refused_total: Counter,
+}
+
+impl Metrics {
+    /// Adds the metrics to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        // prometheus-client adds `_total` itself.
+        for (name, help, counter) in [
+            ("listeners_admitted", "Listeners let in", &self.listeners_total),
+            ("slow_listeners", "Times that a listener fell behind and missed sound", &self.slow_listeners_total),
+            ("sources", "Sources accepted", &self.sources_total),
+            ("sources_refused", "Source requests refused", &self.sources_refused_total),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+        registry.register("listeners", "Listeners now", self.listeners.clone());
+    }
+}
+
+/// Counts a listener for as long as it lives.
+pub(crate) struct Counted(Gauge);
+
+impl Counted {
+    pub(crate) fn new(metrics: &Metrics) -> Self {
+        metrics.listeners_total.inc();
+        metrics.listeners.inc();
+        Self(metrics.listeners.clone())
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.dec();
+    }
+}

@@ -1,0 +1,3 @@
+//! The admin pages of Icecast and SHOUTcast, which station panels read.
+
+pub mod rules;

@@ -1,0 +1,90 @@
+//! SHOUTcast's pages: `/7.html`, `/stats`, and `admin.cgi` with `mode=viewxml` or `viewjson`.
+
+use std::collections::BTreeSet;
+
+use autoradio_icy::xml::Xml;
+use serde_json::{Map, Value};
+
+use super::{Listener, SERVER_ID, Station};
+
+/// Values by their names in JSON, which XML has in capitals.
+type Fields = Vec<(&'static str, Value)>;
+
+/// Listeners are told apart by their addresses where those were gathered, which is not done for everybody who asks.
+fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
+    let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
+    let twice = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
+    vec![
+        ("currentlisteners", current.into()),
+        ("peaklisteners", station.peak.into()),
+        ("maxlisteners", station.capacity.into()),
+        ("uniquelisteners", current.saturating_sub(twice as u64).into()),
+        ("servergenre", station.said("genre", &mount.genre).into()),
+        ("serverurl", station.said("url", &mount.url).into()),
+        ("servertitle", station.said("name", &mount.title).into()),
+        ("songtitle", station.title().into()),
+        ("streamstatus", u8::from(station.origin.is_some()).into()),
+        ("streampath", station.name.as_str().into()),
+        ("streamuptime", station.connected_s.into()),
+        ("bitrate", station.bitrate_kbit_per_s().into()),
+        ("samplerate", station.sound().map_or(0, |(rate, _)| rate).into()),
+        ("content", station.content_type().into()),
+        ("version", SERVER_ID.into()),
+        // SHOUTcast does not have these.
+        ("playing", playing.kind.to_string().into()),
+        ("playingname", playing.name.as_deref().unwrap_or_default().into()),
+        ("playingreason", playing.reason.as_str().into()),
+        ("playingsincems", playing.since_ms.unwrap_or(0).into()),
+    ]
+}
+
+fn listener_fields(listener: &Listener) -> Fields {
+    vec![
+        ("hostname", listener.ip.as_str().into()),
+        ("useragent", listener.user_agent.as_str().into()),
+        ("connecttime", listener.connected_s.into()),
+        // What a proxy says is in `hostname` already; AzuraCast wants the field.
+        ("xff", "".into()),
+        ("uid", listener.id.to_string().into()),
+    ]
+}
+
+fn write(xml: &mut Xml, fields: Fields) {
+    for (name, value) in fields {
+        xml.text(&name.to_ascii_uppercase(), value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    }
+}
+
+fn object(fields: Fields) -> Value {
+    fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect::<Map<_, _>>().into()
+}
+
+/// `/stats`, and with listeners `mode=viewxml`.
+#[must_use]
+pub fn xml(station: &Station<'_>, listeners: Option<&[Listener]>) -> String {
+    Xml::document("SHOUTCASTSERVER", |xml| {
+        write(xml, fields(station, listeners));
+        let Some(listeners) = listeners else { return };
+        xml.element("LISTENERS", None, |xml| {
+            listeners.iter().for_each(|it| xml.element("LISTENER", None, |xml| write(xml, listener_fields(it))));
+        });
+    })
+}
+
+/// `/stats?json=1`, and with listeners `mode=viewjson`.
+#[must_use]
+pub fn json(station: &Station<'_>, listeners: Option<&[Listener]>) -> Value {
+    let mut fields = fields(station, listeners);
+    fields.extend(listeners.map(|all| ("listeners", all.iter().map(listener_fields).map(object).collect())));
+    object(fields)
+}
+
+/// `/7.html`: listeners, whether it is on air, peak, most, different listeners, bit rate, title.
+#[must_use]
+pub fn seven(station: &Station<'_>) -> String {
+    let (current, status) = (station.status.listeners, u8::from(station.origin.is_some()));
+    let (Station { peak, capacity, .. }, bitrate) = (station, station.bitrate_kbit_per_s());
+    // Not `&`, which its readers would show as `&amp;`.
+    let title = station.title().replace('<', "&lt;");
+    format!("<html><body>{current},{status},{peak},{capacity},{current},{bitrate},{title}</body></html>")
+}

@@ -1,0 +1,54 @@
+//! Serves other nodes' calls about mounts, adding this node's HLS listeners to what replication knows.
+
+use autoradio_cluster::server::{BatchStream, FabricService};
+use autoradio_machine::MountName;
+use autoradio_proto::peer::{
+    HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
+    listeners_request::Action,
+};
+use autoradio_stream::Fabric;
+use tonic::Status;
+
+use crate::{context::Context, hls};
+
+/// The service that other nodes call for this node's logs and listeners.
+pub struct PeerService {
+    ctx: Context,
+    replication: Fabric,
+}
+
+impl PeerService {
+    /// Creates the service for a node.
+    #[must_use]
+    pub fn new(ctx: Context) -> Self {
+        Self { replication: Fabric::new(ctx.claims.context().clone()), ctx }
+    }
+}
+
+#[tonic::async_trait]
+impl FabricService for PeerService {
+    async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status> {
+        self.replication.subscribe(request).await
+    }
+
+    async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
+        self.replication.head(request).await
+    }
+
+    async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
+        let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
+        let (mut reply, by_hls) = (self.replication.listeners(request.clone()).await?, &self.ctx.hls);
+        match request.action {
+            Some(Action::ListAfter(after)) => by_hls.add_to_page(&mount, after, &mut reply),
+            Some(Action::Kill(id)) => reply.affected += u32::from(by_hls.kick(&mount, id)),
+            Some(Action::Fetched(fetched)) => hls::count(&self.ctx, &mount, fetched.fetches),
+            Some(Action::Counts(household)) => reply.affected = by_hls.counts(&mount, household).into(),
+            Some(Action::MoveTo(_)) | None => {}
+        }
+        Ok(reply)
+    }
+
+    async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
+        self.replication.set_title(request).await
+    }
+}

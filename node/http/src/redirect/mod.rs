@@ -1,0 +1,90 @@
+//! Proxying off: listeners and sources of `/PATH` are sent to an Icecast. Where none runs, the front serves them itself.
+
+pub(crate) mod recent;
+pub(crate) mod rules;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use autoradio_icecast::{Inlets, State};
+use autoradio_icy::response_heads::{Refuse, redirect, redirect_source, refusal};
+use autoradio_machine::MountName;
+use autoradio_runtime::date;
+
+use crate::{
+    redirect::rules::{Destination, for_listener, for_source},
+    server::{
+        FrontError,
+        connection::{Front, Request},
+        listener_admission, source,
+    },
+};
+
+/// What the front has for it.
+pub(crate) struct Redirects {
+    /// Where this node's Icecast takes sources.
+    pub(crate) inlets: Option<Inlets>,
+    /// How many listeners were sent away.
+    turn: AtomicU64,
+}
+
+impl Redirects {
+    pub(crate) fn new(inlets: Option<Inlets>) -> Self {
+        Self { inlets, turn: AtomicU64::new(0) }
+    }
+}
+
+/// Whether a request is for an Icecast. Its port has no TLS, and is not behind anybody's proxy.
+pub(crate) fn applies(front: &Front, request: &Request) -> bool {
+    !front.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
+}
+
+/// Whether Icecasts know the mount, as far as this node's tells: one that has not reloaded yet refuses, which encoders take as final.
+async fn is_known(front: &Front, mount: &MountName) -> bool {
+    let ctx = front.context();
+    match front.redirects().inlets.as_ref().filter(|_| ctx.icecast_state.get() == State::Running) {
+        Some(inlets) => inlets.knows_mount(ctx.raft.with_catalog(|catalog| catalog.created(mount))).await,
+        None => true,
+    }
+}
+
+/// The whole answer that sends a listener on, or refuses it; `None` where the front has to serve it.
+pub(crate) async fn listener(front: &Front, mount: &MountName, head_only: bool) -> Option<Vec<u8>> {
+    let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
+    let Some(settings) = front.mount(mount).await else { return refused(Refuse::UnknownMount) };
+    if front.context().on_air.isolation().is_starved(mount) {
+        // Admission sends the listener to a node that has audio, or rejects it.
+        return None;
+    }
+    if let Err(refuse) = listener_admission::check_mount(front.context(), &settings, mount) {
+        return refused(refuse);
+    }
+    let is_known = is_known(front, mount).await;
+    let (view, turn) = (front.context().view.now(), front.redirects().turn.fetch_add(1, Ordering::Relaxed));
+    let destination = if is_known { for_listener(&front.foreseen(&view), mount, turn) } else { Destination::Front };
+    if let (Destination::Icecast(node, _), false) = (&destination, head_only) {
+        front.sent_to(&view, *node, mount);
+    }
+    match destination {
+        Destination::Icecast(_, url) => Some(redirect(&url, &date::now(), !head_only)),
+        Destination::Full => refused(Refuse::Busy("all nodes have as many listeners as they may have".into())),
+        Destination::Front => None,
+    }
+}
+
+/// Sends a source on.
+pub(crate) async fn source(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
+    let ctx = front.context();
+    let is_transcoder =
+        ctx.transcoders.sender(&ctx.config.http_listen, &mount, &request.head, request.from.ip()).is_some();
+    // Icecast 2.4 would leave the sizes of chunks in the sound.
+    if !is_transcoder
+        && !request.head.is_chunked()
+        && front.mount(&mount).await.is_some()
+        && is_known(&front, &mount).await
+        && let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth())
+    {
+        tracing::info!(%mount, from = %request.from, "source sent to an Icecast; one that cannot follow has /_stream{mount}");
+        return request.answer(&redirect_source(&url, &date::now())).await;
+    }
+    source::serve(front, request, mount).await
+}

@@ -1,0 +1,99 @@
+//! Listeners that this node has sent to others since those reported last: a crowd that comes within a second must not all go to the
+//! node that was the emptiest.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use autoradio_machine::{MountName, NodeId};
+use autoradio_placement::{
+    ClusterView, Heard,
+    bandwidth::{listener_bytes_per_s, reported_bits_per_s},
+};
+
+/// How many were sent to whom, since which report.
+#[derive(Clone, Debug, Default)]
+pub struct SentAway {
+    sent: BTreeMap<NodeId, Sent>,
+    /// The last view that was asked about, and what is foreseen of it: a crowd must not have it copied for each.
+    last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Sent {
+    sequence: u64,
+    listeners: u32,
+    bytes_per_s: u64,
+}
+
+impl Sent {
+    fn add_to(self, view: &mut ClusterView, node: NodeId) {
+        if let Some(Heard { load, .. }) = view.loads.get_mut(&node).filter(|heard| heard.load.sequence == self.sequence)
+        {
+            let load = Arc::make_mut(load);
+            load.listeners = load.listeners.saturating_add(self.listeners);
+            load.sent_bytes_per_s = load.sent_bytes_per_s.saturating_add(self.bytes_per_s);
+            load.needed_bytes_per_s = load.needed_bytes_per_s.map(|needed| needed.saturating_add(self.bytes_per_s));
+        }
+    }
+}
+
+impl SentAway {
+    /// A listener of the mount was sent to the node.
+    pub fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
+        let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
+        let one = Sent { sequence, listeners: 1, bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)) };
+        let sent = self.sent.entry(node).or_default();
+        if sent.sequence != sequence {
+            *sent = Sent { sequence, ..Sent::default() };
+        }
+        sent.listeners = sent.listeners.saturating_add(one.listeners);
+        sent.bytes_per_s = sent.bytes_per_s.saturating_add(one.bytes_per_s);
+        if let Some((_, foreseen)) = &mut self.last {
+            one.add_to(Arc::make_mut(foreseen), node);
+        }
+    }
+
+    /// The view as it will be when those have arrived. Who still has it when the next one is noted has it copied.
+    pub fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        if let Some((_, foreseen)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
+            return foreseen.clone();
+        }
+        self.sent.retain(|node, _| view.catalog.members.contains_key(node));
+        let mut foreseen = ClusterView::clone(view);
+        self.sent.iter().for_each(|(node, sent)| sent.add_to(&mut foreseen, *node));
+        self.last.insert((view.clone(), foreseen.into())).1.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use autoradio_placement::{
+        balance::best_nodes,
+        example::{Example, name},
+    };
+
+    #[test]
+    fn a_crowd_between_two_reports_is_spread() {
+        let mut it = Example::nodes(4);
+        for id in 2..=4 {
+            it.member(id).public.max_clients = 1_000;
+            it.load(id).listeners = 100 * u32::try_from(id).unwrap();
+        }
+        it.member(1).drained = true;
+        let (policy, mount) = ("listeners_score,best".parse().unwrap(), name("/a"));
+        let (mut sent, mut count) = (SentAway::default(), BTreeMap::new());
+        let mut view = Arc::default();
+        for seed in 0..600 {
+            if seed % 100 == 0 {
+                view = Arc::new(it.view.clone());
+            }
+            let node = best_nodes(&sent.foreseen(&view), &policy, &mount, 1, seed)[0];
+            sent.note(&it.view, node, &mount);
+            *count.entry(node).or_insert(0) += 1;
+        }
+        // All are as full in the end: 500 each.
+        assert!((295..=305).contains(&count[&2]) && (195..=205).contains(&count[&3]), "{count:?}");
+        it.load(2).sequence += 1;
+        assert_eq!(sent.foreseen(&Arc::new(it.view)).loads[&2].load.listeners, 200, "it has reported since");
+    }
+}

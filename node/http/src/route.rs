@@ -1,0 +1,213 @@
+//! What a request is for.
+
+use autoradio_icy::paths::STREAM_PREFIX;
+use autoradio_icy::{head::RequestHead, paths::encoded_path, target::percent_encode};
+use autoradio_machine::{MountName, is_built_in_path};
+use autoradio_text::Title;
+
+use crate::hls::rules as hls;
+
+/// The longest mount name, in bytes (as the store's validation has it).
+const MAX_MOUNT_BYTES: usize = 255;
+
+/// Marks a request for HLS or for the numbered stream that a node has redirected. Earlier versions ignore it.
+const REDIRECTED: &str = "redirected";
+
+/// The path and query to which a full node redirects a request for HLS or for the numbered stream.
+#[must_use]
+pub fn redirected_target(head: &RequestHead) -> String {
+    let kept = ["v", "after", "packed"].into_iter().filter_map(|name| Some((name, head.parameter(name)?)));
+    let query: String = kept.map(|(name, value)| format!("&{name}={}", percent_encode(value, b"-._~/,"))).collect();
+    format!("{}?{REDIRECTED}=1{query}", encoded_path(&head.path))
+}
+
+/// Whether such a request must be served or refused where it is. One redirect at most rules out loops. A CDN (RFC 8586) would
+/// pass a redirect on to its player, which would then bypass it.
+#[must_use]
+pub fn is_never_redirected(head: &RequestHead) -> bool {
+    strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
+}
+
+/// Kinds of playlists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PlaylistKind {
+    /// `.m3u`
+    M3u,
+    /// `.pls`
+    Pls,
+    /// `.xspf`
+    Xspf,
+}
+
+/// What a request is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// A source wants to send (`PUT`, `SOURCE`).
+    Source {
+        /// The mount.
+        mount: MountName,
+        /// Whether it came below `/_stream`: never to be redirected.
+        passthrough: bool,
+    },
+    /// A player wants to hear (`GET`, `HEAD`).
+    Listen {
+        /// The mount.
+        mount: MountName,
+        /// Whether only the head is wanted.
+        head_only: bool,
+        /// Whether it came below `/_stream`: never to be redirected.
+        passthrough: bool,
+    },
+    /// A playlist of the mount's nodes.
+    Playlist {
+        /// The mount.
+        mount: MountName,
+        /// The kind of file.
+        kind: PlaylistKind,
+        /// Whether only the head is wanted.
+        head_only: bool,
+    },
+    /// A page's player wants the numbered stream (`GET` with `after=`).
+    Numbered(MountName),
+    /// A playlist or a segment of HLS.
+    Hls(MountName, hls::Resource),
+    /// A new title (`mode=updinfo`).
+    Metadata {
+        /// The mount.
+        mount: MountName,
+        /// `None` where the request has neither `song` nor `title`: that changes nothing.
+        title: Option<Title>,
+        /// The password of `pass=` (Shoutcast's `/admin.cgi`), where there is one.
+        password: Option<String>,
+    },
+    /// `OPTIONS`: of the server, of a path, or a browser's question before a request from another site.
+    Options,
+    /// libshout's `GET /admin/!POKE`: wants a 400 to see who we are.
+    Poke,
+    /// The local Icecast asks whether a source may send.
+    IcecastLogin,
+    /// Everything else: hyper's.
+    Http,
+    /// Refuse.
+    Bad {
+        /// The status.
+        status: u16,
+        /// Why, as a sentence.
+        reason: String,
+    },
+}
+
+/// Decides what a request is for. Says nothing on whether the mount exists.
+#[must_use]
+pub fn route(head: &RequestHead) -> Route {
+    route_among(head, &|_| false)
+}
+
+/// [`route`], except that a stored mount takes precedence over a built-in page with its path. Such a mount is older
+/// than the page.
+#[must_use]
+pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -> Route {
+    let is_own = |path: &str| {
+        is_built_in_path(path) && !MountName::parse(split_playlist(path).0).is_ok_and(|mount| is_stored(&mount))
+    };
+    let method = head.method.as_str();
+    if method == "OPTIONS" {
+        return Route::Options;
+    }
+    if method == "CONNECT" || head.path == "*" {
+        return bad(400, "this request is for proxies; nothing is forwarded here");
+    }
+    match method {
+        "PUT" | "SOURCE" => source(&head.path, is_own),
+        "GET" | "HEAD" => get(head, method == "HEAD", is_own),
+        "POST" if head.path == autoradio_icecast::rules::LOGIN_PATH => Route::IcecastLogin,
+        _ if is_own(&head.path) => Route::Http,
+        _ => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
+    }
+}
+
+fn bad(status: u16, reason: impl Into<String>) -> Route {
+    Route::Bad { status, reason: reason.into() }
+}
+
+fn source(path: &str, is_own: impl Fn(&str) -> bool) -> Route {
+    let (path, passthrough) = strip_stream(path);
+    if is_own(path) || split_playlist(path).1.is_some() {
+        return bad(403, format!("{path} is the server's own path and cannot be a mount; use another name"));
+    }
+    match mount_name(path) {
+        Ok(mount) => Route::Source { mount, passthrough },
+        Err(reason) => bad(404, format!("this cannot be a mount: {reason}")),
+    }
+}
+
+fn get(head: &RequestHead, head_only: bool, is_own: impl Fn(&str) -> bool) -> Route {
+    match head.path.as_str() {
+        "/admin/!POKE" => return Route::Poke,
+        "/admin.cgi" if head.parameter("mode") != Some("updinfo") => return Route::Http,
+        "/admin/metadata" | "/admin/metadata.xsl" | "/admin.cgi" => return metadata(head),
+        _ => {}
+    }
+    let (path, passthrough) = strip_stream(&head.path);
+    if is_own(path) {
+        return if passthrough { bad(404, "the file you requested could not be found") } else { Route::Http };
+    }
+    let (stem, kind) = split_playlist(path);
+    match (mount_name(stem), kind) {
+        (Ok(mount), Some(kind)) => Route::Playlist { mount, kind, head_only },
+        (Ok(mount), None) if !head_only && head.parameter("after").is_some() => Route::Numbered(mount),
+        (Ok(mount), None) => Route::Listen { mount, head_only, passthrough },
+        (Err(_), _) => bad(404, "the file you requested could not be found"),
+    }
+}
+
+fn metadata(head: &RequestHead) -> Route {
+    if head.parameter("mode") != Some("updinfo") {
+        return bad(400, "mode= must be updinfo");
+    }
+    let Some(mount) = head.parameter("mount") else {
+        return bad(400, "mount= is missing: say which mount the title is for");
+    };
+    let (mount, _) = strip_stream(mount);
+    let Ok(mount) = mount_name(mount) else { return bad(400, "Source does not exist") };
+    let named = |name| head.parameter(name).map(str::trim).filter(|v| !v.is_empty());
+    let title = match (named("song"), named("artist"), named("title")) {
+        (Some(song), ..) => song.to_owned(),
+        (None, Some(artist), Some(title)) => format!("{artist} - {title}"),
+        (None, one, other) => one.or(other).unwrap_or_default().to_owned(),
+    };
+    let title = Title::new(&title, named("url").unwrap_or_default());
+    let title = head.parameter("song").or(head.parameter("title")).map(|_| title);
+    Route::Metadata { mount, title, password: head.parameter("pass").map(str::to_owned) }
+}
+
+/// Cuts `/_stream` off.
+fn strip_stream(path: &str) -> (&str, bool) {
+    match path.strip_prefix(STREAM_PREFIX) {
+        Some(rest) if rest.starts_with('/') => (rest, true),
+        _ => (path, false),
+    }
+}
+
+fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
+    for (suffix, kind) in [(".m3u", PlaylistKind::M3u), (".pls", PlaylistKind::Pls), (".xspf", PlaylistKind::Xspf)] {
+        if let Some(stem) = path.strip_suffix(suffix) {
+            return (stem, Some(kind));
+        }
+    }
+    (path, None)
+}
+
+/// A path as a mount's name. Checked here for what would be dangerous anywhere, then by the store's own rules.
+fn mount_name(path: &str) -> Result<MountName, String> {
+    if path.len() > MAX_MOUNT_BYTES {
+        return Err("it is longer than 255 bytes".into());
+    }
+    if path.chars().any(char::is_control) || path.split('/').any(|segment| segment == "..") {
+        return Err("it has control characters or `..`".into());
+    }
+    MountName::parse(path)
+}
+
+#[cfg(test)]
+mod tests;

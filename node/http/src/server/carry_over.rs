@@ -1,0 +1,126 @@
+//! Connections that outlive their process: parked by one, resumed by the next.
+
+use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc};
+
+use autoradio_machine::MountName;
+use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
+use autoradio_stream::logs::{Listening, LiveMount};
+use serde::Serialize;
+
+use super::{
+    connection::{Front, Served},
+    listener,
+    socket::Socket,
+    source,
+    transport::Transport,
+};
+use crate::{
+    context::Context,
+    handover::{Connection, Parked, Role, Saved, decode, encode},
+};
+
+/// Leaves a connection to the next process.
+pub(crate) fn park(
+    ctx: &Context,
+    (role, mount): (Role, MountName),
+    socket: Socket,
+    state: &impl Serialize,
+    listening: Option<Listening>,
+) -> io::Result<()> {
+    let connection = Connection { role, mount, state: encode(state)? };
+    ctx.handover.park(Parked { connection, socket: socket.into_std()?.into(), _listening: listening });
+    Ok(())
+}
+
+/// Goes on with what the process before left. Listeners are at their mounts when this returns: the clock may begin then.
+pub(crate) fn resume(front: &Front, door: &ConnectionLimits, saved: Saved) {
+    let (ctx, total) = (front.context(), saved.connections.len());
+    let mut mounts = BTreeMap::new();
+    for (mount, state) in saved.mounts {
+        let live = ctx.on_air.open(&mount, &ctx.raft.catalog());
+        match decode(&state).map(|state| live.restore(state)) {
+            Ok(true) => drop(mounts.insert(mount, live)),
+            Ok(false) => tracing::info!(%mount, "not taken over: the mount was deleted"),
+            Err(error) => tracing::warn!(%mount, %error, "not taken over: this version cannot read what was saved"),
+        }
+    }
+    let (mut listeners, mut sources) = (0, 0);
+    for (connection, socket) in saved.connections.into_iter().zip(saved.sockets) {
+        let Some(live) = mounts.get(&connection.mount) else { continue };
+        match (resume_one(front, door, live, &connection, socket), connection.role) {
+            (Ok(()), Role::Listener) => listeners += 1,
+            (Ok(()), Role::Source) => sources += 1,
+            (Err(error), role) => tracing::info!(mount = %connection.mount, ?role, %error, "not taken over"),
+        }
+    }
+    if total > 0 {
+        tracing::info!(listeners, sources, lost = total - listeners - sources, "taken over");
+    }
+}
+
+fn resume_one(
+    front: &Front,
+    door: &ConnectionLimits,
+    live: &Arc<LiveMount>,
+    connection: &Connection,
+    socket: OwnedFd,
+) -> io::Result<()> {
+    let socket = std::net::TcpStream::from(socket);
+    socket.set_nonblocking(true)?;
+    let (from, stream) = (socket.peer_addr()?, Transport::Plain(Socket::new(socket)));
+    let (ctx, front) = (front.context(), front.clone());
+    match connection.role {
+        Role::Listener => spawn(ctx, door, from, listener::resume(front, live, stream, decode(&connection.state)?)),
+        Role::Source => {
+            let served = source::resume(front, live.clone(), stream, decode(&connection.state)?);
+            spawn(ctx, door, from, |guest| {
+                Box::pin(async move {
+                    let _place = guest;
+                    served.await
+                })
+            });
+        }
+    }
+    Ok(())
+}
+
+fn spawn(
+    ctx: &Context,
+    door: &ConnectionLimits,
+    from: SocketAddr,
+    serve: impl FnOnce(Option<Guest>) -> Served + Send + 'static,
+) {
+    let (door, stop, request) = (door.clone(), ctx.stop.clone(), ctx.handover.request());
+    ctx.tasks.spawn(async move {
+        let _request = request;
+        // Who was let in stays, also where there are fewer places now.
+        let guest = door.enter(Some(from.ip())).await.ok().filter(Guest::stay);
+        if let Some(Err(error)) = stop.run_until_cancelled(serve(guest)).await {
+            tracing::debug!(%from, %error, "connection ended");
+        }
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use autoradio_stream::logs::OnAir;
+
+    /// The file is what version 0.1.0 saved of ffmpeg's sines in each container, with their listeners. Where this fails, an upgrade
+    /// would drop them: give the new field `#[serde(default)]`, and leave the file as it is.
+    #[test]
+    fn what_an_earlier_version_saved_can_be_read() {
+        let saved: Saved = decode(include_bytes!("carry_over/0.1.0.msgpack")).unwrap();
+        assert_eq!((saved.mounts.len(), saved.count(Role::Source), saved.count(Role::Listener)), (7, 7, 9));
+        for (mount, state) in &saved.mounts {
+            let another = OnAir::default().open(mount, &autoradio_machine::Catalog::default());
+            assert!(!another.restore(decode(state).unwrap()), "a mount that was made anew takes nothing over");
+        }
+        for Connection { role, state, .. } in &saved.connections {
+            match role {
+                Role::Source => drop(decode::<source::SavedSource>(state).unwrap()),
+                Role::Listener => drop(decode::<listener::Progress>(state).unwrap()),
+            }
+        }
+    }
+}

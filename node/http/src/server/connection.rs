@@ -1,0 +1,431 @@
+//! One connection: its head is read, and decides whose it is.
+
+use std::{
+    net::SocketAddr,
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use autoradio_events::Visit;
+use autoradio_icy::{
+    forwarded::{Client, is_trusted},
+    head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_in},
+    proxy_protocol::{Preamble, preamble},
+    response_heads::{Refuse, options, poke, refusal},
+};
+use autoradio_machine::{Mount, MountName, NodeId};
+use autoradio_placement::ClusterView;
+use autoradio_runtime::connection_limits::{Guest, Seldom};
+use autoradio_stream::origin::Claims;
+use bytes::{Buf, BytesMut};
+use tokio::{io::AsyncReadExt, time::timeout};
+
+use super::{
+    FrontError,
+    auth::{Auth, Sender},
+    date, icecast_login, listener, metadata, numbered_stream, pages, short_responses, source,
+    transport::Transport,
+};
+use crate::{
+    alias,
+    context::Context,
+    hls::handler as hls,
+    redirect::{self, Redirects, recent::SentAway},
+    route::Route,
+};
+
+/// How long a client may take over its head; encoders on bad lines take a few seconds.
+const HEAD_LIMIT: Duration = Duration::from_secs(15);
+/// Room for a head at first: most are shorter.
+const HEAD_BYTES: usize = 1024;
+/// A mount or source that is not known here may have come a moment ago to another node: how long that is waited for.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
+
+/// What all connections share. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Front {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    context: Context,
+    auth: Auth,
+    pages: axum::Router,
+    health: pages::Health,
+    fanout: listener::Fanout,
+    reconnects: Mutex<listener::Reconnects>,
+    full: Seldom,
+    titles: metadata::Pending,
+    redirects: Redirects,
+    sent_away: Mutex<SentAway>,
+}
+
+impl Front {
+    pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
+        let auth = Auth::start(context);
+        Self {
+            inner: Arc::new(Inner {
+                context: context.clone(),
+                auth,
+                pages,
+                health: pages::Health::default(),
+                fanout: listener::Fanout::default(),
+                reconnects: Mutex::default(),
+                full: Seldom::default(),
+                titles: metadata::Pending::default(),
+                redirects,
+                sent_away: Mutex::default(),
+            }),
+        }
+    }
+
+    pub(crate) fn context(&self) -> &Context {
+        &self.inner.context
+    }
+
+    /// What makes this node a mount's origin.
+    pub(crate) fn claims(&self) -> &Claims {
+        &self.inner.context.claims
+    }
+
+    pub(crate) fn pages(&self) -> &axum::Router {
+        &self.inner.pages
+    }
+
+    pub(crate) fn health(&self) -> &pages::Health {
+        &self.inner.health
+    }
+
+    /// Titles that wait for their sources.
+    pub(crate) fn titles(&self) -> &metadata::Pending {
+        &self.inner.titles
+    }
+
+    /// What it has for when proxying is off.
+    pub(crate) fn redirects(&self) -> &Redirects {
+        &self.inner.redirects
+    }
+
+    /// The loops that write to listeners.
+    pub(crate) fn fanout(&self) -> &listener::Fanout {
+        &self.inner.fanout
+    }
+
+    /// Players that were let go, and will be back with a decoder that cannot follow.
+    pub(crate) fn reconnects(&self) -> MutexGuard<'_, listener::Reconnects> {
+        self.inner.reconnects.lock().expect("nothing panics while it holds the addresses")
+    }
+
+    /// The view with those listeners that were sent to other nodes and are not in their reports yet.
+    pub(crate) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        self.inner.sent_away.lock().expect("nothing panics while it holds the count").foreseen(view)
+    }
+
+    /// A listener was sent to another node.
+    pub(crate) fn sent_to(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
+        self.inner.sent_away.lock().expect("nothing panics while it holds the count").note(view, node, mount);
+    }
+
+    /// When it was told last that there is no place.
+    pub(crate) fn full(&self) -> &Seldom {
+        &self.inner.full
+    }
+
+    /// A mount's settings, if there is such a mount.
+    pub(crate) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
+        let known = || self.context().raft.with_catalog(|catalog| catalog.mounts.get(name).cloned());
+        if let Some(mount) = known() {
+            return Some(mount);
+        }
+        self.catch_up().await;
+        known()
+    }
+
+    /// Waits until this node knows what any node knew now; without a majority its own knowledge must do.
+    pub(crate) async fn catch_up(&self) {
+        let ctx = self.context();
+        if !ctx.on_air.isolation().is_isolated() {
+            let _caught_up = timeout(ctx.peers.consensus_timeout(CATCH_UP_LIMIT), ctx.raft.barrier()).await;
+        }
+    }
+
+    /// Who may send to the mount by these credentials; else what to answer.
+    pub(crate) async fn authorized(
+        &self,
+        name: &MountName,
+        mount: &Mount,
+        request: &Request,
+    ) -> Result<Sender, Refuse> {
+        let (user, password) = request.head.basic_auth().ok_or(Refuse::Unauthorized)?;
+        let sender = self.inner.auth.check(name, mount, (&user, &password), request.from.ip()).await?;
+        sender.ok_or(Refuse::Unauthorized)
+    }
+
+    /// Whether this is the mount's password; else what to answer.
+    pub(crate) async fn password_right(
+        &self,
+        name: &MountName,
+        mount: &Mount,
+        password: &str,
+        from: SocketAddr,
+    ) -> Result<(), Refuse> {
+        let right = self.inner.auth.check_password(name, mount, password, from.ip()).await?;
+        right.then_some(()).ok_or(Refuse::Unauthorized)
+    }
+}
+
+/// A request and its connection.
+pub(crate) struct Request {
+    pub(crate) stream: Transport,
+    /// The client's address, also behind a trusted proxy.
+    pub(crate) from: SocketAddr,
+    pub(crate) client: Client,
+    /// Its place, from which it has to go while it neither listens nor sends.
+    pub(crate) guest: Arc<Guest>,
+    pub(crate) head: RequestHead,
+    /// What was read beyond the head.
+    pub(crate) rest: BytesMut,
+    pub(crate) visit: Visit,
+}
+
+impl Request {
+    /// Writes a whole short answer and ends the connection.
+    pub(crate) async fn answer(self, bytes: &[u8]) -> Result<(), FrontError> {
+        self.answer_with_body(bytes, &[]).await
+    }
+
+    /// The same with a body that others are sent too.
+    pub(crate) async fn answer_with_body(mut self, head: &[u8], body: &[u8]) -> Result<(), FrontError> {
+        self.visit.answered_with(head, body.len());
+        let may_send_more = !short_responses::is_whole(&self.head) || !self.rest.is_empty();
+        short_responses::write_last(&mut self.stream, head, body, may_send_more).await
+    }
+
+    /// Refuses.
+    pub(crate) async fn refuse(self, refuse: &Refuse) -> Result<(), FrontError> {
+        let with_body = self.head.method != "HEAD";
+        self.answer(&refusal(refuse, &date::now(), with_body)).await
+    }
+}
+
+/// Writes a whole short answer to who may still be sending, and ends the connection.
+pub(crate) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
+    short_responses::write_last(stream, bytes, &[], true).await
+}
+
+/// What has become of a connection once its heads are read.
+pub(crate) enum Opened {
+    /// It has ended.
+    Ended,
+    /// The same, after an answer of HLS: another will come soon.
+    EndedHls,
+    /// A request has taken it for itself.
+    Taken(Served),
+}
+
+/// Boxed: what reading heads needs must not be kept for as long as somebody listens.
+pub(crate) type Opening = Pin<Box<dyn Future<Output = Result<Opened, FrontError>> + Send>>;
+
+/// Gives short answers, until the connection ends or a request comes that takes it for itself.
+pub(crate) fn open(front: Front, stream: Transport, client: Client, guest: Arc<Guest>) -> Opening {
+    Box::pin(read_requests(front, stream, client, guest))
+}
+
+/// Serves a connection to its end.
+pub(crate) async fn finish(from: SocketAddr, opening: Opening) {
+    let opened = opening.await;
+    let served = match opened {
+        Ok(Opened::Taken(served)) => served.await,
+        Ok(Opened::Ended | Opened::EndedHls) => Ok(()),
+        Err(error) => Err(error),
+    };
+    if let Err(error) = served {
+        tracing::debug!(%from, %error, "connection ended");
+    }
+}
+
+/// Serves a connection.
+pub(crate) async fn serve(front: Front, stream: Transport, client: Box<Client>, guest: Arc<Guest>) {
+    finish(client.address, open(front, stream, *client, guest)).await;
+}
+
+async fn read_requests(
+    front: Front,
+    mut stream: Transport,
+    mut peer: Client,
+    mut guest: Arc<Guest>,
+) -> Result<Opened, FrontError> {
+    let (ctx, mut read, mut idle) = (front.context(), BytesMut::new(), None);
+    for number in 1..=short_responses::REQUESTS_MAX {
+        if number == 2 && !read.is_empty() {
+            leave_the_port().await;
+        }
+        read.reserve(HEAD_BYTES);
+        if number > 1
+            && read.is_empty()
+            && !idle
+                .get_or_insert_with(|| short_responses::Idle::new(ctx))
+                .another_comes(&mut stream, &mut read)
+                .await?
+        {
+            break;
+        }
+        // Within TLS it is the client who speaks, not the proxy.
+        let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
+        let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
+        let head = short_responses::within(HEAD_LIMIT, "sending the head", head).await??;
+        // Idle ones end here without a word, as do port scanners.
+        let (mut head, body_offset) = match head {
+            Head::Whole { head, body_offset } => (head, body_offset),
+            Head::Gone => break,
+            Head::Bad { status, reason } => {
+                let bytes = refusal(&Refuse::Other(status, reason.to_owned()), &date::now(), true);
+                answer(&mut stream, &bytes).await?;
+                break;
+            }
+        };
+        let route = route(&front, &mut head, &read);
+        let client = peer.clone().with_head(&head, &ctx.config.trusted_proxies);
+        let visit = Visit::begin(&ctx.reporter, client.address.ip(), &head);
+        let rest = read.split_off(body_offset);
+        let mut request = Request { stream, from: client.address, client, guest, head, rest, visit };
+        if let Route::Hls(mount, resource) = route {
+            return Box::pin(hls::serve(&front, request, mount, resource)).await.map(|()| Opened::EndedHls);
+        }
+        let Some(answer) = short_responses::answer(&front, &request, &route).await? else {
+            return Ok(Opened::Taken(dispatch(front.clone(), request, route, read)));
+        };
+        if number == short_responses::REQUESTS_MAX || !short_responses::is_kept(ctx, &request) {
+            request.answer(&answer).await?;
+            break;
+        }
+        // From now on it counts as silent, not from its first request.
+        drop(request.guest.work());
+        short_responses::write_kept(&mut request, answer).await?;
+        (stream, guest, read) = (request.stream, request.guest, request.rest);
+    }
+    Ok(Opened::Ended)
+}
+
+/// A connection begins in the loop that accepts, and gets a task when it first waits. What is more than one plain request must not be done
+/// while all newcomers wait.
+async fn leave_the_port() {
+    tokio::task::yield_now().await;
+}
+
+enum Head {
+    Whole { head: RequestHead, body_offset: usize },
+    Bad { status: u16, reason: &'static str },
+    Gone,
+}
+
+/// Reads until `whole` begins with a head. `proxied` becomes the client that a trusted proxy names before it, if it does.
+async fn read_head(
+    stream: &mut Transport,
+    whole: &mut BytesMut,
+    mut proxied: Option<&mut Client>,
+) -> Result<Head, FrontError> {
+    // On a kept connection it may be there already.
+    let mut needs_more = whole.is_empty();
+    loop {
+        if whole.capacity() == whole.len() {
+            whole.reserve(MAX_HEAD_BYTES - whole.len().min(MAX_HEAD_BYTES) + 1);
+        }
+        if std::mem::replace(&mut needs_more, true) && stream.read_buf(whole).await? == 0 {
+            return Ok(Head::Gone);
+        }
+        if let Some(client) = &mut proxied {
+            match preamble(whole) {
+                Preamble::Incomplete => continue,
+                Preamble::Bad => {
+                    return Ok(Head::Bad { status: 400, reason: "the PROXY protocol's header is damaged" });
+                }
+                Preamble::None => {}
+                Preamble::Header(len, named) => {
+                    whole.advance(len);
+                    **client = named.unwrap_or_else(|| client.clone());
+                }
+            }
+            proxied = None;
+        }
+        // Charsets would be guessed.
+        if !whole.is_ascii() || whole.contains(&b'%') {
+            leave_the_port().await;
+        }
+        match parse_head(whole) {
+            HeadResult::Incomplete => {}
+            HeadResult::Bad { status, reason } => return Ok(Head::Bad { status, reason }),
+            HeadResult::Head { head, body_offset } => return Ok(Head::Whole { head, body_offset }),
+        }
+    }
+}
+
+/// A request while it is served.
+pub(crate) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
+
+/// What a request is for. That of a source, or with a title, is read once more where its mount has a charset.
+fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
+    let raft = &front.context().raft;
+    let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
+    if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
+        && let catalog = raft.catalog()
+        && let Some(charset) = catalog.mounts.get(mount).and_then(|mount| mount.charset.as_deref())
+        && let HeadResult::Head { head: again, .. } = parse_head_in(bytes, Some(charset))
+    {
+        *head = again;
+        return alias::resolve(&catalog, head);
+    }
+    route
+}
+
+/// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
+fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesMut) -> Served {
+    let is_retired = |mount| {
+        let ctx = front.context();
+        let sending = ctx.transcoders.sender(&ctx.config.http_listen, mount, &request.head, request.from.ip());
+        sending.is_some_and(|sending| sending.is_retired())
+    };
+    match route {
+        Route::Source { ref mount, .. } if is_retired(mount) => {
+            Box::pin(async move { super::retired_output::discard(front.context(), request).await })
+        }
+        Route::Source { mount, passthrough: false } if redirect::applies(&front, &request) => {
+            Box::pin(redirect::source(front, request, mount))
+        }
+        Route::IcecastLogin => Box::pin(icecast_login::serve(front, request)),
+        Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
+        Route::Listen { mount, head_only, passthrough } => {
+            Box::pin(listener::serve(front, request, mount, head_only, passthrough))
+        }
+        Route::Numbered(mount) => Box::pin(numbered_stream::serve(front, request, mount)),
+        Route::Metadata { mount, title, password } => {
+            Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
+        }
+        Route::Options => Box::pin(async move { request.answer(&options(&date::now())).await }),
+        Route::Poke => Box::pin(async move { request.answer(&poke(&date::now())).await }),
+        Route::Bad { status, reason } => Box::pin(async move { request.refuse(&Refuse::Other(status, reason)).await }),
+        Route::Http => {
+            let Request { stream, client, head, rest, visit, .. } = request;
+            head_bytes.unsplit(rest);
+            Box::pin(async move { pages::serve(&front, stream, head_bytes.freeze(), (client, head), visit).await })
+        }
+        Route::Playlist { .. } | Route::Hls(..) => unreachable!("it has had its answer"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn size_of<A, F>(_: impl Fn(Front, A, Box<Client>, Arc<Guest>) -> F) -> usize {
+        std::mem::size_of::<F>()
+    }
+
+    /// 20,000 of these are on one node: what a source or a page needs must be boxed.
+    #[test]
+    fn a_connections_task_stays_small() {
+        let bytes = size_of(serve);
+        assert!(bytes < 1_024, "{bytes} bytes");
+    }
+}

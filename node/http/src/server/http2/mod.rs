@@ -1,0 +1,106 @@
+//! HTTP/2: each of its streams is served as a connection of HTTP/1.0 would be, with a place of its own.
+
+mod head;
+mod stream;
+
+use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
+
+use autoradio_icy::{forwarded::Client, head::MAX_HEAD_BYTES};
+use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
+
+use crate::hls::rules as hls;
+pub use stream::Stream;
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use super::{
+    FrontError,
+    connection::{self, Front},
+    liveness,
+    transport::Transport,
+};
+
+/// Requests at a time on one connection: the least that RFC 9113 advises.
+const STREAMS_MAX: u32 = 100;
+/// What a client may send ahead, as the kernel holds of a plain source.
+const WINDOW_BYTES: u32 = 256 * 1024;
+/// What is held for a stream beyond the socket's own buffer: one chunk.
+const SEND_BUFFER_BYTES: usize = 64 * 1024;
+/// A connection without a request is ended after so long.
+const IDLE_LIMIT: Duration = Duration::from_secs(30);
+/// How long requests have to end when their connection has.
+const END_LIMIT: Duration = Duration::from_secs(5);
+/// How often it is looked whether a request has become a listener or a source.
+const STAYS_EVERY: Duration = Duration::from_millis(250);
+
+/// Serves a connection until it ends.
+pub(crate) async fn serve(
+    front: Front,
+    door: ConnectionLimits,
+    transport: Transport,
+    client: Box<Client>,
+    guest: Arc<Guest>,
+) -> Result<(), FrontError> {
+    transport.socket().map(liveness::allow_pauses).transpose()?;
+    let socket = transport.socket().as_ref().map(AsRawFd::as_raw_fd);
+    let handshake = h2::server::Builder::new()
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_header_list_size(u32::try_from(MAX_HEAD_BYTES).unwrap_or(u32::MAX))
+        .initial_window_size(WINDOW_BYTES)
+        .initial_connection_window_size(WINDOW_BYTES)
+        .max_send_buffer_size(SEND_BUFFER_BYTES)
+        .handshake(transport);
+    let idle = || FrontError::Slow { what: "sending a request" };
+    let mut connection = timeout(IDLE_LIMIT, handshake).await.map_err(|_| idle())?.map_err(std::io::Error::other)?;
+    let (mut requests, mut is_closing) = (JoinSet::new(), false);
+    let ended = loop {
+        let is_idle = requests.is_empty();
+        tokio::select! {
+            biased;
+            Some(_ended) = requests.join_next() => {}
+            accepted = connection.accept() => match accepted {
+                None => break Ok(()),
+                Some(Err(error)) => break Err(std::io::Error::other(error).into()),
+                // Streams that the client has reset count for it no more, and here until their work has ended.
+                Some(Ok((request, respond))) if guest.work().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
+                    // A player that kept the connection would wait on it when this machine has died.
+                    if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
+                        connection.graceful_shutdown();
+                    }
+                    requests.spawn(one(front.clone(), door.clone(), Stream::new(request, respond), client.clone(), guest.clone()));
+                }
+                Some(Ok((_, mut respond))) => respond.send_reset(h2::Reason::REFUSED_STREAM),
+            },
+            () = front.context().handover.closed.cancelled(), if !is_closing => {
+                is_closing = true;
+                connection.graceful_shutdown();
+            }
+            // The descriptor is open for as long as `connection` lives.
+            () = sleep(IDLE_LIMIT) => if is_idle || socket.as_ref().is_some_and(liveness::is_gone) { break Err(idle()) },
+        }
+    };
+    drop(connection);
+    // Each sees its stream end: a source gives its claim back.
+    let _or_aborted = timeout(END_LIMIT, async { while requests.join_next().await.is_some() {} }).await;
+    ended
+}
+
+async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: Box<Client>, connection: Arc<Guest>) {
+    let _request = front.context().handover.request();
+    let Ok(guest) = door.enter(Some(client.address.ip())).await.map(Arc::new) else { return };
+    // The connection keeps its place for a listener or a source, and for no other request.
+    let keep_place = async {
+        while !guest.stays() {
+            sleep(STAYS_EVERY).await;
+        }
+        let _place = connection.work();
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = connection::serve(front, Transport::Http2(stream), client, guest.clone()) => {}
+        () = guest.must_go() => {}
+        () = keep_place => {}
+    }
+}

@@ -1,0 +1,101 @@
+//! The loops that write to listeners: one for each core, each with a table of its own.
+
+use std::{
+    io,
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use tokio::{
+    runtime::Handle,
+    sync::mpsc,
+    time::{MissedTickBehavior, interval},
+};
+
+use super::{ASK_EVERY, Listener, row::Row, table::Table};
+use crate::{
+    context::Context,
+    server::{connection::Front, socket::Socket},
+};
+
+/// More would fill no network card better, and each takes a descriptor.
+const LOOPS_MAX: usize = 16;
+/// Listeners that wait for a loop while it writes: a crowd brings some thousand meanwhile. Others keep their tasks for another chunk.
+const WAITING_MAX: usize = 8_192;
+/// How soon it is noticed that a player has hung up.
+const HEAR_EVERY: Duration = Duration::from_millis(250);
+
+/// The ways into the loops.
+#[derive(Default)]
+pub(crate) struct Fanout {
+    loops: OnceLock<Vec<mpsc::Sender<Row>>>,
+    turn: AtomicUsize,
+}
+
+/// Room for one listener on the way into a loop.
+pub(crate) struct Entry<'a>(mpsc::Permit<'a, Row>);
+
+impl Fanout {
+    /// Starts the loops, once. They end with the node.
+    pub(crate) fn start(&self, front: &Front) {
+        let start_one = |_| {
+            let table = Table::new(front.clone());
+            let table =
+                table.inspect_err(|error| tracing::warn!(%error, "a loop for listeners is missing: they cost more"));
+            let (sender, waiting) = mpsc::channel(WAITING_MAX);
+            let own = (front.clone(), table.ok()?, waiting);
+            front.context().lasting.keep("a loop of listeners", own, |(front, table, waiting), stop| {
+                Box::pin(async move {
+                    stop.run_until_cancelled(run(front.context(), table, waiting)).await;
+                })
+            });
+            Some(sender)
+        };
+        let cores = Handle::current().metrics().num_workers();
+        self.loops.get_or_init(|| (0..cores.min(LOOPS_MAX)).filter_map(start_one).collect());
+    }
+
+    /// Room at the loop whose turn it is, if it has any.
+    pub(crate) fn entry(&self) -> Option<Entry<'_>> {
+        let loops = self.loops.get()?;
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(loops.len())?;
+        loops[turn].try_reserve().ok().map(Entry)
+    }
+}
+
+impl Entry<'_> {
+    /// Makes a listener a row.
+    pub(crate) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
+        self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
+        Ok(())
+    }
+}
+
+/// One loop.
+async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>) {
+    let (mut sealed, mut orders) = (ctx.on_air.watch_sealed(), ctx.on_air.audience().watch_orders());
+    let [mut hear, mut ask] = [HEAR_EVERY, ASK_EVERY].map(|period| {
+        let mut ticks = interval(period);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        ticks
+    });
+    let mut is_frozen = false;
+    loop {
+        tokio::select! {
+            Ok(()) = sealed.changed() => table.send_due().await,
+            Some(row) = waiting.recv() => table.insert(row),
+            _ = hear.tick(), if !table.is_empty() => if let Err(error) = table.hear().await {
+                return tracing::error!(%error, "a loop of listeners cannot hear its sockets");
+            },
+            Ok(()) = orders.changed() => table.keep_all_where(|row| !row.has_order()).await,
+            _ = ask.tick() => table.ask_after().await,
+            () = ctx.handover.frozen.cancelled(), if !is_frozen => {
+                is_frozen = true;
+                table.keep_all_where(|_| false).await;
+            }
+        }
+    }
+}

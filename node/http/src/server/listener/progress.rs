@@ -1,0 +1,99 @@
+//! Where a listener is in its stream, to the byte.
+
+use std::{io::IoSlice, sync::Arc};
+
+use autoradio_events::Visit;
+use autoradio_media::{Chain, Container, icy::IcyInserter};
+use autoradio_stream::logs::{Chunk, Joined, Session, Way};
+use bytes::{Buf, Bytes};
+use serde::{Deserialize, Serialize};
+
+use super::{Head, unsent::Unsent};
+use crate::server::player::Player;
+
+/// What a task, a loop or the next process needs to go on with a listener. As a [`Buf`] it is what is to be written now.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Progress {
+    pub(crate) session: Arc<Session>,
+    pub(crate) player: Player,
+    pub(crate) way: Way,
+    pub(crate) content_type: Arc<str>,
+    icy: Option<Box<IcyInserter>>,
+    /// What is left of the answer's head.
+    head: Bytes,
+    /// What is left of the chunk `number`.
+    unsent: Unsent,
+    pub(crate) number: u64,
+    pub(crate) chain: Chain,
+    /// It goes on with what is on air now, and not with the next chunk.
+    pub(crate) rejoins: bool,
+    pub(crate) visit: Visit,
+}
+
+impl Progress {
+    pub(crate) fn new(session: Session, player: Player, way: Way, head: Head, joined: &Joined, visit: Visit) -> Self {
+        let mut progress = Self {
+            session: session.into(),
+            player,
+            way,
+            content_type: joined.burst.content_type.clone(),
+            icy: head.icy,
+            head: head.bytes.into(),
+            unsent: Unsent::default(),
+            number: 0,
+            chain: Chain::default(),
+            rejoins: false,
+            visit,
+        };
+        progress.begin(joined.number, &joined.burst);
+        progress
+    }
+
+    /// Whether its answer and its player can go on with this chunk.
+    pub(crate) fn can_follow(&self, chunk: &Chunk) -> bool {
+        chunk.change.is_none_or(|change| self.player.follows(change))
+            && (chunk.content_type == self.content_type
+                || Container::same_stream(&chunk.content_type, &self.content_type))
+    }
+
+    /// The next chunk is to be written.
+    pub(crate) fn go_on(&mut self, chunk: &Chunk) {
+        self.begin(self.number + 1, chunk);
+    }
+
+    /// This is to be written, and then the chunks after `number`. No sound is copied.
+    pub(crate) fn begin(&mut self, number: u64, chunk: &Chunk) {
+        (self.number, self.chain) = (number, chunk.chain);
+        self.unsent = match &mut self.icy {
+            Some(icy) => icy.insert(&chunk.bytes, chunk.title.as_ref()).into(),
+            None => chunk.bytes.clone().into(),
+        };
+    }
+}
+
+impl Buf for Progress {
+    fn remaining(&self) -> usize {
+        self.head.len() + self.unsent.remaining()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        if self.head.is_empty() { self.unsent.chunk() } else { &self.head }
+    }
+
+    fn chunks_vectored<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
+        let count = self.head.chunks_vectored(slices);
+        count + self.unsent.chunks_vectored(&mut slices[count..])
+    }
+
+    fn advance(&mut self, count: usize) {
+        let of_head = count.min(self.head.len());
+        if of_head == self.head.len() {
+            // Advanced to its end it would keep its memory.
+            self.head = Bytes::new();
+        } else {
+            self.head.advance(of_head);
+        }
+        self.unsent.advance(count - of_head);
+        self.visit.sent(count as u64);
+    }
+}

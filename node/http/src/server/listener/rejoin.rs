@@ -1,0 +1,57 @@
+//! A listener that goes on at another place in its connection: after a pause, or at another mount.
+
+use std::time::Duration;
+
+use autoradio_machine::MountName;
+use autoradio_media::{Change, Container};
+use autoradio_stream::logs::{Burst, Joined, Listening};
+use bytes::Buf;
+use tokio::time::Instant;
+
+use super::{Ended, Listener, Progress, hold::is_held, join_now};
+use crate::context::Context;
+
+impl Listener {
+    /// Has it hear another mount once its chunk is written.
+    pub(crate) fn move_to(&mut self, ctx: &Context, mount: MountName) {
+        self.listening = ctx.on_air.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
+        if let Some(permit) = &mut self.permit {
+            (permit.bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), &mount);
+        }
+        self.progress.rejoins = true;
+        self.progress.visit.moves_to(&mount);
+        self.attendance = Some(ctx.on_air.audience().attend(&mount, self.progress.session.clone()));
+        (self.mount, self.joined_at) = (mount, Instant::now());
+    }
+}
+
+impl Progress {
+    /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
+    pub(crate) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
+        let began = Instant::now();
+        let Joined { mut burst, start: (chain, header_bytes), number } = loop {
+            match join_now(ctx, listening, Burst::Of(Duration::ZERO)).await {
+                Ok(joined) => break joined.ok_or(Ended::Deleted)?,
+                // As long as those who have not paused.
+                Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
+                Err(_) => return Err(Ended::NoSource),
+            }
+        };
+        let follows = chain.format.is_some() && chain.format == self.chain.format && self.player.follows(Change::Setup);
+        if (chain.setup != self.chain.setup && !follows)
+            || !Container::same_stream(&burst.content_type, &self.content_type)
+        {
+            return Err(Ended::Other);
+        }
+        match (chain == self.chain, Container::of_mime(&self.content_type)) {
+            (true, _) | (_, Container::Flac) => burst.bytes.advance(header_bytes),
+            (_, Container::Ogg) if !self.player.one_chain => {}
+            _ => return Err(Ended::Other),
+        }
+        // Or the player would show the other mount's.
+        burst.title.get_or_insert_default();
+        (self.way, self.rejoins) = (listening.way(), false);
+        self.begin(number, &burst);
+        Ok(())
+    }
+}

@@ -1,0 +1,153 @@
+//! The rows of one loop, by what they are sent. Whatever is unusual about one is not dealt with here: it gets a task.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    os::fd::AsRawFd,
+    time::Duration,
+};
+
+use autoradio_stream::logs::{Chunk, Cursor, LineId, Next};
+use mio::{Events, Interest, Poll, Token, unix::SourceFd};
+use slab::Slab;
+use tokio::task::yield_now;
+
+use super::{Ended, hold::is_held, row::Row};
+use crate::server::{connection::Front, liveness};
+
+/// Rows that are seen to before other tasks have their turn: about a millisecond.
+const ROWS_AT_ONCE: usize = 128;
+/// Rows get their tasks so long before their hold ends, since they are looked at only once a second.
+const HOLD_MARGIN: Duration = Duration::from_millis(1_500);
+
+/// The rows that are sent the same chunks. None of them is behind the cursor.
+struct Line {
+    cursor: Cursor,
+    keys: BTreeSet<usize>,
+}
+
+/// The rows of one loop.
+pub(crate) struct Table {
+    front: Front,
+    rows: Slab<Row>,
+    lines: BTreeMap<LineId, Line>,
+    /// Tells, by their keys, of sockets that have something to read. Players say nothing, so that this is most often their end.
+    sockets: Poll,
+    /// Rows that were seen to so far, of whichever lines: many small ones must not hold up more than one large one.
+    turns: usize,
+}
+
+impl Table {
+    pub(crate) fn new(front: Front) -> io::Result<Self> {
+        Ok(Self { front, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()?, turns: 0 })
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// Sends all rows what has been sealed for them.
+    pub(crate) async fn send_due(&mut self) {
+        for id in self.lines.keys().copied().collect::<Vec<_>>() {
+            while let Some((number, chunk)) = self.next_chunk(id).await {
+                self.keep_where(self.keys_of(id), |row| row.send(number, &chunk)).await;
+            }
+        }
+    }
+
+    /// A line's next chunk, with its number. Where none will come, or its hold is about to end, its rows get tasks.
+    async fn next_chunk(&mut self, id: LineId) -> Option<(u64, Chunk)> {
+        let cursor = &mut self.lines.get_mut(&id)?.cursor;
+        let stays = match cursor.advance() {
+            Next::Chunk(chunk) => return Some((cursor.number(), chunk)),
+            Next::Nothing => {
+                let silent = cursor.live().silent_for().unwrap_or_default();
+                is_held(self.front.context(), cursor.live().name(), silent + HOLD_MARGIN)
+            }
+            Next::Lost => false,
+        };
+        if !stays {
+            self.keep_where(self.keys_of(id), |_| false).await;
+        }
+        None
+    }
+
+    /// Goes through these rows; those of which `is_usual` says no get tasks.
+    async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
+        for key in keys {
+            if !is_usual(&mut self.rows[key]) {
+                self.remove(key).into_task(&self.front);
+            }
+            self.turns = (self.turns + 1) % ROWS_AT_ONCE;
+            if self.turns == 0 {
+                yield_now().await;
+            }
+        }
+    }
+
+    /// The same for all rows.
+    pub(crate) async fn keep_all_where(&mut self, is_usual: impl FnMut(&mut Row) -> bool) {
+        self.keep_where(self.rows.iter().map(|(key, _)| key).collect(), is_usual).await;
+    }
+
+    /// Gives tasks to the rows whose sockets have something to read.
+    pub(crate) async fn hear(&mut self) -> io::Result<()> {
+        let mut events = Events::with_capacity(ROWS_AT_ONCE);
+        loop {
+            self.sockets.poll(&mut events, Some(Duration::ZERO))?;
+            if events.is_empty() {
+                return Ok(());
+            }
+            for event in &events {
+                self.remove(event.token().0).into_task(&self.front);
+            }
+            yield_now().await;
+        }
+    }
+
+    /// Ends the rows whose machines have stopped answering.
+    pub(crate) async fn ask_after(&mut self) {
+        for key in 0..self.rows.capacity() {
+            if key % ROWS_AT_ONCE == 0 {
+                yield_now().await;
+            }
+            if self.rows.get(key).is_some_and(|row| liveness::is_gone(&row.socket)) {
+                let row = self.remove(key);
+                Ended::Gone.tell(self.front.context(), &row.listener.mount);
+            }
+        }
+    }
+
+    /// Takes a row in, unless it has missed something on its way here.
+    pub(crate) fn insert(&mut self, row: Row) {
+        let (listening, number) = (&row.listener.listening, row.listener.progress.number);
+        let (id, key) = (listening.line_id(), self.rows.vacant_key());
+        let has_missed = !listening.is_newest(number) || row.has_order();
+        if has_missed || self.front.context().handover.frozen.is_cancelled() {
+            return row.into_task(&self.front);
+        }
+        let registry = self.sockets.registry();
+        if let Err(error) = registry.register(&mut SourceFd(&row.socket.as_raw_fd()), Token(key), Interest::READABLE) {
+            tracing::debug!(%error, "a listener keeps a task");
+            return row.into_task(&self.front);
+        }
+        let line = || Line { cursor: listening.cursor(number), keys: BTreeSet::new() };
+        self.lines.entry(id).or_insert_with(line).keys.insert(key);
+        self.rows.insert(row);
+    }
+
+    fn remove(&mut self, key: usize) -> Row {
+        let row = self.rows.remove(key);
+        let id = row.listener.listening.line_id();
+        if self.lines.get_mut(&id).is_some_and(|line| line.keys.remove(&key) && line.keys.is_empty()) {
+            self.lines.remove(&id);
+        }
+        let registry = self.sockets.registry();
+        registry.deregister(&mut SourceFd(&row.socket.as_raw_fd())).expect("each row's socket is registered, and open");
+        row
+    }
+
+    fn keys_of(&self, id: LineId) -> Vec<usize> {
+        self.lines.get(&id).map(|line| line.keys.iter().copied().collect()).unwrap_or_default()
+    }
+}

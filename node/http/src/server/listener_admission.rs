@@ -1,0 +1,199 @@
+//! Whether a listener is let in here, or sent elsewhere.
+
+use std::net::IpAddr;
+
+use autoradio_icy::{
+    forwarded::Client,
+    paths::{STREAM_PREFIX, url_path},
+    response_heads::{Refuse, redirect},
+};
+use autoradio_machine::{Mount, MountName};
+use autoradio_placement::{bandwidth::Room, fitness::is_alive};
+use autoradio_runtime::connection_limits::{NoPlace, Share};
+
+use super::{
+    FrontError,
+    connection::{Front, Request},
+    date, playlist,
+};
+use crate::{
+    bandwidth::Reservation,
+    context::Context,
+    route::{is_never_redirected, redirected_target},
+};
+
+/// What a listener holds for as long as it listens.
+pub(crate) struct Permit {
+    /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is none.
+    _slot: Option<Share>,
+    pub(crate) bandwidth: Reservation,
+}
+
+impl Permit {
+    /// For a listener that is already connected, and so cannot be refused.
+    pub(crate) fn regardless(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+        let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
+        Self { _slot: ctx.listener_places.take(ip).ok(), bandwidth }
+    }
+}
+
+/// Why a listener is not served here.
+pub(crate) enum Rejection {
+    Refused(Refuse),
+    /// With the URL at another node.
+    Redirected(String),
+}
+
+impl From<Refuse> for Rejection {
+    fn from(refuse: Refuse) -> Self {
+        Self::Refused(refuse)
+    }
+}
+
+impl Rejection {
+    /// Sends the response, and ends the connection.
+    pub(crate) async fn send(self, request: Request) -> Result<(), FrontError> {
+        match self {
+            Self::Refused(refuse) => request.refuse(&refuse).await,
+            Self::Redirected(url) => {
+                let response = redirect(&url, &date::now(), request.head.method != "HEAD");
+                request.answer(&response).await
+            }
+        }
+    }
+}
+
+/// This node's capacity for one more listener. It is held until the listener is admitted or rejected, so that a crowd cannot share it.
+pub(crate) struct Offer {
+    slot: Result<Share, NoPlace>,
+    bandwidth: Reservation,
+    bandwidth_room: Room,
+}
+
+impl Offer {
+    pub(crate) fn new(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
+        let (bandwidth, bandwidth_room) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
+        let is_unfair =
+            ctx.bandwidth.is_scarce() && (ctx.listener_places.has_many(ip) || ctx.hls.has_many_arrivals(ip));
+        let slot = if is_unfair { Err(NoPlace::TooMany) } else { ctx.listener_places.take(ip) };
+        Self { slot, bandwidth, bandwidth_room }
+    }
+
+    pub(crate) fn room(&self) -> Room {
+        self.bandwidth_room.max(if self.slot.is_ok() { Room::Free } else { Room::Overdraft })
+    }
+
+    /// Admits a listener that stays at this node, if the limits allow it.
+    pub(crate) fn accept(self) -> Result<Permit, Refuse> {
+        self.accept_within(Room::Reserve)
+    }
+
+    fn accept_within(self, bandwidth_room: Room) -> Result<Permit, Refuse> {
+        let slot = self.slot.map_err(refusal_for)?;
+        if self.bandwidth_room > bandwidth_room {
+            return Err(no_bandwidth());
+        }
+        Ok(Permit { _slot: Some(slot), bandwidth: self.bandwidth })
+    }
+
+    /// Admits an HLS player that already listens. It has its slot at the node that counts it.
+    pub(crate) fn accept_counted(self) -> Result<Reservation, Refuse> {
+        if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
+    }
+
+    /// Redirects a request for HLS or for the numbered stream, if this node is full and another is better off.
+    pub(crate) fn check_redirect(
+        &self,
+        front: &Front,
+        request: &Request,
+        mount: &MountName,
+        seed: u64,
+    ) -> Result<(), Rejection> {
+        if self.room() == Room::Free || request.client.is_proxied || is_never_redirected(&request.head) {
+            return Ok(());
+        }
+        let other = playlist::other_node(front, mount, request.client.is_secure, self.room(), seed);
+        other.map_or(Ok(()), |base| Err(Rejection::Redirected(base + &redirected_target(&request.head))))
+    }
+}
+
+/// Admits a listener of the plain stream. `passthrough` rules out a redirect.
+pub(crate) fn admit(
+    front: &Front,
+    client: &Client,
+    settings: &Mount,
+    mount: &MountName,
+    passthrough: bool,
+) -> Result<Permit, Rejection> {
+    let ctx = front.context();
+    let elsewhere = |room| {
+        let base =
+            (!passthrough).then(|| playlist::other_node(front, mount, client.is_secure, room, fastrand::u64(..)))??;
+        Some(Rejection::Redirected(format!("{base}{STREAM_PREFIX}{}", url_path(mount))))
+    };
+    check_audio(ctx, mount).map_err(|refuse| elsewhere(Room::Exhausted).unwrap_or(refuse.into()))?;
+    check_mount(ctx, settings, mount)?;
+    let (view, offer) = (ctx.view.now(), Offer::new(ctx, client.address.ip(), mount));
+    let is_drained = view.catalog.members.get(&view.me).is_some_and(|me| me.drained);
+    // A drained node still serves a listener that no other node has room for.
+    let room = if is_drained { Room::Exhausted } else { offer.room() };
+    match (room > Room::Free).then(|| elsewhere(room)).flatten() {
+        Some(redirect) => Err(redirect),
+        None => Ok(offer.accept()?),
+    }
+}
+
+/// Admits a listener of the numbered stream. One that `resumes` has lost its connection to another node.
+pub(crate) fn admit_numbered(
+    front: &Front,
+    request: &Request,
+    settings: &Mount,
+    mount: &MountName,
+    resumes: bool,
+) -> Result<Permit, Rejection> {
+    check_mount(front.context(), settings, mount)?;
+    let offer = Offer::new(front.context(), request.from.ip(), mount);
+    offer.check_redirect(front, request, mount, fastrand::u64(..))?;
+    Ok(offer.accept_within(if resumes { Room::Overdraft } else { Room::Reserve })?)
+}
+
+fn no_bandwidth() -> Refuse {
+    Refuse::Busy("this node has as many listeners as its bandwidth (--bwlimit) allows; try again later".into())
+}
+
+/// What a listener is told who gets no place here.
+fn refusal_for(no_place: NoPlace) -> Refuse {
+    Refuse::Busy(match no_place {
+        NoPlace::Full => "this node has as many listeners as it may have".into(),
+        NoPlace::TooMany => {
+            "many listen here from this address, and the last places are for others; try again later".into()
+        }
+    })
+}
+
+/// Rejects the listeners of a mount that is starved here.
+pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), Refuse> {
+    if ctx.on_air.isolation().is_starved(mount) {
+        return Err(Refuse::Busy(format!("this node has no majority, and no audio for {mount}; try another node")));
+    }
+    Ok(())
+}
+
+/// Rejects a listener if the mount is starved here, or has reached its limit of listeners in the whole cluster.
+pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), Refuse> {
+    check_audio(ctx, mount)?;
+    let Some(most) = settings.max_listeners else { return Ok(()) };
+    let view = ctx.view.now();
+    let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
+    let elsewhere = elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners);
+    let here = [ctx.on_air.get(mount).map_or(0, |live| live.people()), ctx.on_air.heard_beside(mount)];
+    if elsewhere.chain(here).fold(0, u32::saturating_add) >= most {
+        return Err(Refuse::Busy(format!("{mount} has as many listeners as it may have ({most})")));
+    }
+    Ok(())
+}
+
+/// Whether somebody holds the mount.
+pub(crate) fn has_source(ctx: &Context, mount: &MountName) -> bool {
+    ctx.raft.with_catalog(|catalog| catalog.origins.contains_key(mount))
+}

@@ -1,0 +1,190 @@
+//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the page's player reads (`docs/player.md`).
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_icy::response_heads::{Caching, Refuse, head_of_file};
+use autoradio_machine::MountName;
+use autoradio_media::{
+    FLICKS_PER_S, Position, Track,
+    numbered_stream::{Piece, PieceReader},
+};
+use autoradio_stream::{
+    logs::{Burst, LiveMount, Order, Session},
+    origin::highest_epoch,
+};
+use autoradio_text::Title;
+use serde::Serialize;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    time::{Instant, sleep, timeout},
+};
+
+use super::{
+    FrontError,
+    connection::{Front, Request},
+    date,
+    listener::hold::{hold_of, is_current, is_heard, is_held},
+    listener_admission::admit_numbered,
+    playlist,
+};
+use crate::{bandwidth::SHORT_BURST, context::Context, metrics::Counted};
+
+const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
+/// What a player has in hand: enough for its node's death, and then for the encoder's way to another.
+const BURST: Duration = Duration::from_secs(10);
+/// As other listeners are written to.
+const WRITE_EVERY: Duration = Duration::from_secs(1);
+/// How often is looked for the first frame, and for how long at least.
+const JOIN_EVERY: Duration = Duration::from_millis(50);
+const JOIN_LIMIT_MIN: Duration = Duration::from_secs(3);
+/// A page reads all that comes; one that does not has gone, and can ask for the rest.
+const WRITE_LIMIT: Duration = Duration::from_secs(30);
+
+/// The line before each piece.
+#[derive(Serialize)]
+struct Head<'a> {
+    after: String,
+    bytes: usize,
+    start_s: f64,
+    duration_s: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content_type: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    url: Option<&'a str>,
+}
+
+/// Serves a listener until it ends. In an upgrade it is let go: it goes on at the next frame anyway.
+pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) -> Result<(), FrontError> {
+    let ctx = front.context();
+    let Some(settings) = front.mount(&mount).await else { return request.refuse(&Refuse::UnknownMount).await };
+    let after = match request.head.parameter("after").unwrap_or_default() {
+        "" | "now" => None,
+        text => match position(text) {
+            Some(after) => Some(after),
+            None => return request.refuse(&Refuse::Other(400, "after= is EPOCH.SEQUENCE, or now".into())).await,
+        },
+    };
+    let permit = match admit_numbered(&front, &request, &settings, &mount, after.is_some()) {
+        Ok(permit) => permit,
+        Err(rejection) => return rejection.send(request).await,
+    };
+    if !is_heard(&front, &mount, &settings, hold_of(ctx, &mount)).await {
+        return request.refuse(&Refuse::SilentMount).await;
+    }
+    let catalog = ctx.raft.catalog();
+    let (live, _listening) = (ctx.on_air.open(&mount, &catalog), ctx.on_air.listen(&mount, &catalog));
+    let is_known = |after: &Position| after.epoch <= highest_epoch(ctx.claims.context(), &live);
+    if after.is_some_and(|after| !is_known(&after)) {
+        front.catch_up().await;
+    }
+    // No frame will follow an epoch that no reachable node knows. It is from a partition, or from an earlier cluster.
+    let after = after.filter(is_known);
+    let packed = request.head.parameter("packed").unwrap_or_default().split(',').map(str::to_owned).collect();
+    let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Of(BURST)) { BURST } else { SHORT_BURST };
+    let reader = match join(ctx, &live, after, burst, packed).await {
+        Ok(reader) if request.guest.stay() => reader,
+        Ok(_) => return Ok(()),
+        Err(refuse) => return request.refuse(&refuse).await,
+    };
+    let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
+    let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None, Caching::Never, false);
+    unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
+    let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
+    let (_counted, _awaited) = (Counted::new(&ctx.metrics), ctx.handover.stream());
+    request.visit = request.visit.listens(&mount, false);
+    let ordered = async {
+        // A page plays what it was made for.
+        while let Order::MoveTo(_) = ctx.on_air.audience().attend(&mount, session.clone()).await {}
+    };
+    tokio::select! {
+        sent = send(ctx, &mut request, &live, reader, unsent) => return sent,
+        () = ctx.handover.frozen.cancelled() => return Ok(()),
+        () = ordered => {}
+    }
+    // Or it would be back at once.
+    Ok(timeout(WRITE_EVERY, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
+        .await
+        .map_err(|_| FrontError::Slow { what: "taking the end" })??)
+}
+
+fn position(text: &str) -> Option<Position> {
+    let (epoch, seq) = text.split_once('.')?;
+    Some(Position { epoch: epoch.parse().ok()?, seq: seq.parse().ok()? })
+}
+
+async fn join(
+    ctx: &Context,
+    live: &LiveMount,
+    after: Option<Position>,
+    burst: Duration,
+    packed: Vec<String>,
+) -> Result<PieceReader, Refuse> {
+    let (began, burst_us) = (Instant::now(), u64::try_from(burst.as_micros()).unwrap_or(u64::MAX));
+    while began.elapsed() < hold_of(ctx, live.name()).clamp(JOIN_LIMIT_MIN, WRITE_LIMIT) {
+        let has_next = after.is_some_and(|after| live.newest() >= Some(after));
+        if has_next || is_current(ctx, live, began.elapsed()) {
+            if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
+                return Err(Refuse::Other(
+                    415,
+                    "only sound in MP3, AAC, Opus, Vorbis or FLAC is numbered; ask without after=".into(),
+                ));
+            }
+            if let Some(reader) = live.with_log(|log| PieceReader::new(log, after, burst_us, packed.clone())) {
+                return Ok(reader);
+            }
+        }
+        sleep(JOIN_EVERY).await;
+    }
+    Err(Refuse::SilentMount)
+}
+
+/// Until the player or the mount has gone, or the player has fallen out of the log.
+async fn send(
+    ctx: &Context,
+    request: &mut Request,
+    live: &LiveMount,
+    mut reader: PieceReader,
+    mut unsent: Vec<u8>,
+) -> Result<(), FrontError> {
+    let (stream, mount, joined) = (&mut request.stream, live.name(), Instant::now());
+    loop {
+        let Ok(piece) = live.with_log(|log| reader.next(log)) else {
+            ctx.metrics.slow_listeners_total.inc();
+            return Ok(());
+        };
+        piece.iter().for_each(|piece| put(&mut unsent, piece));
+        let written = async {
+            stream.write_all(&unsent).await?;
+            stream.flush().await
+        };
+        timeout(WRITE_LIMIT, written).await.map_err(|_| FrontError::Slow { what: "taking the sound" })??;
+        request.visit.sent(std::mem::take(&mut unsent).len() as u64);
+        if piece.is_some() {
+            continue;
+        }
+        let silent = live.silent_for().unwrap_or_default().min(joined.elapsed());
+        let stays = silent <= WRITE_EVERY * 2 || is_held(ctx, mount, silent);
+        // A page says nothing after its request: whatever ends the wait is its end.
+        if !stays || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_EVERY, stream.read_u8()).await.is_ok() {
+            return Ok(());
+        }
+    }
+}
+
+fn put(out: &mut Vec<u8>, piece: &Piece) {
+    let (seconds, title) = (|flicks| flicks as f64 / FLICKS_PER_S as f64, piece.title.as_ref());
+    let head = Head {
+        after: format!("{}.{}", piece.upto.epoch, piece.upto.seq),
+        bytes: piece.data.len(),
+        start_s: seconds(piece.start_flicks),
+        duration_s: seconds(piece.duration_flicks),
+        content_type: piece.content_type.as_deref(),
+        title: title.map(Title::text),
+        url: title.map(Title::url),
+    };
+    serde_json::to_writer(&mut *out, &head).expect("only texts and numbers are in it");
+    out.push(b'\n');
+    out.extend_from_slice(&piece.data);
+}

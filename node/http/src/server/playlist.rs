@@ -1,0 +1,108 @@
+//! `/PATH.m3u`, `.pls`, `.xspf`: the best nodes in order.
+
+use autoradio_icy::{
+    forwarded::Client,
+    paths::url_path,
+    response_heads::{Refuse, document, refusal},
+};
+use autoradio_machine::{Member, MountName, NodeId};
+use autoradio_media::playlist::{m3u, pls, xspf};
+use autoradio_placement::{
+    ClusterView,
+    balance::{base_url, best_nodes, redirect_target},
+    bandwidth::Room,
+    isolation::nodes_with_audio,
+};
+
+use super::{
+    connection::{Front, Request},
+    date,
+    listener_admission::check_audio,
+};
+use crate::{context::Context, route::PlaylistKind};
+
+/// Nodes that a playlist names: enough for two deaths, and short enough for kitchen radios.
+const NODES_MAX: usize = 4;
+
+/// The whole answer to who asks for a playlist.
+pub(crate) async fn answer(
+    front: &Front,
+    request: &Request,
+    mount: &MountName,
+    kind: PlaylistKind,
+    with_body: bool,
+) -> Vec<u8> {
+    let Some(settings) = front.mount(mount).await else {
+        return refusal(&Refuse::UnknownMount, &date::now(), with_body);
+    };
+    let urls = urls_for(front.context(), &request.client, mount);
+    if let Err(refuse) = check_audio(front.context(), mount)
+        && urls.is_empty()
+    {
+        return refusal(&refuse, &date::now(), with_body);
+    }
+    let title = settings.title.as_deref().unwrap_or(mount.as_str());
+    let (mime, body) = match kind {
+        PlaylistKind::M3u => ("audio/x-mpegurl", m3u(title, &urls)),
+        PlaylistKind::Pls => ("audio/x-scpls", pls(title, &urls)),
+        PlaylistKind::Xspf => ("application/xspf+xml", xspf(title, &urls)),
+    };
+    document(&date::now(), mime, &body, with_body)
+}
+
+/// Where the mount is best heard, in order.
+pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
+    let view = ctx.view.now();
+    let members = nodes_for(ctx, &view, mount).into_iter().filter_map(|id| view.catalog.members.get(&id));
+    let urls: Vec<_> = members.filter_map(|member| url_at(&view, member, mount, client.is_secure)).collect();
+    if ctx.on_air.isolation().is_starved(mount) {
+        return if client.is_proxied { Vec::new() } else { urls };
+    }
+    // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
+    let base = client.base_url().filter(|_| client.is_proxied || urls.is_empty());
+    base.map_or(urls, |base| vec![base + &url_path(mount)])
+}
+
+/// The same for who listens here already, and goes on when this node dies.
+pub(crate) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
+    let (view, mut urls) = (ctx.view.now(), urls_for(ctx, client, mount));
+    let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client.is_secure));
+    urls.sort_by_key(|url| Some(url) == own.as_ref());
+    urls
+}
+
+fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: bool) -> Option<String> {
+    Some(base_at(view, member, is_secure)? + &url_path(mount))
+}
+
+/// A node's URL without a path. A client that came by HTTPS is never sent to HTTP: browsers would refuse it.
+fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<String> {
+    if !is_secure {
+        return base_url(member, &view.settings.domain);
+    }
+    Some(view.loads.get(&member.id)?.load.https.url.clone()).filter(|base| !base.is_empty())
+}
+
+/// The URL, without a path, of the node for a listener that this one has only `room` for. The listener counts for that node from now on.
+pub(crate) fn other_node(front: &Front, mount: &MountName, is_secure: bool, room: Room, seed: u64) -> Option<String> {
+    let view = front.context().view.now();
+    let base_of = |node: &NodeId| base_at(&view, view.catalog.members.get(node)?, is_secure);
+    let node = if front.context().on_air.isolation().is_starved(mount) {
+        let is_drained = |node: &NodeId| view.catalog.members.get(node).is_some_and(|member| member.drained);
+        nodes_with_audio(&view, mount).into_iter().find(|node| !is_drained(node) && base_of(node).is_some())?
+    } else {
+        redirect_target(&front.foreseen(&view), mount, room, seed, |member| {
+            !is_secure || base_of(&member.id).is_some()
+        })?
+    };
+    front.sent_to(&view, node, mount);
+    base_of(&node)
+}
+
+/// The nodes for a mount's listeners, best first. If the mount is starved here, only those that have its audio.
+fn nodes_for(ctx: &Context, view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
+    if ctx.on_air.isolation().is_starved(mount) {
+        return nodes_with_audio(view, mount).into_iter().take(NODES_MAX).collect();
+    }
+    best_nodes(view, &view.settings.lb_policy, mount, NODES_MAX, fastrand::u64(..))
+}

@@ -1,0 +1,27 @@
+//! Accepts and discards what a transcoder sends for an output that was retired. If the node refused it, liquidsoap would
+//! reconnect every three seconds, and its other outputs would wait for each response.
+
+use std::time::Duration;
+
+use autoradio_icy::response_heads::SOURCE_OK;
+use tokio::{
+    io::{AsyncWriteExt, copy, sink},
+    time::timeout,
+};
+
+use super::{FrontError, connection::Request};
+use crate::context::Context;
+
+/// How long writing the response may take.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Runs until liquidsoap exits. It is a child of this process, and is killed when its job ends.
+pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), FrontError> {
+    if !request.guest.stay() {
+        return Ok(());
+    }
+    let response = timeout(RESPONSE_TIMEOUT, request.stream.write_all(SOURCE_OK)).await;
+    response.map_err(|_| FrontError::Slow { what: "sending the response" })??;
+    ctx.stop.run_until_cancelled(copy(&mut request.stream, &mut sink())).await.transpose()?;
+    Ok(())
+}

@@ -1,0 +1,164 @@
+//! A TCP connection that the runtime is told of only when it has to be waited for.
+//!
+//! Most requests are there when their connection is accepted, and their answer fits the socket: for them epoll is never called.
+
+use std::{
+    io::{self, IoSlice, Read},
+    net::Shutdown,
+    os::fd::{AsFd, BorrowedFd},
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use socket2::SockRef;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
+};
+
+/// A connection that does not block.
+pub(crate) enum Socket {
+    /// Nothing was waited for yet. It is read so only once: who sends without a pause must give others their turn.
+    Unregistered { stream: std::net::TcpStream, was_read: bool },
+    /// The runtime has it.
+    Registered(TcpStream),
+    /// The runtime could not take it, which has closed it.
+    Closed,
+}
+
+impl Socket {
+    /// Of a connection that is set not to block.
+    pub(crate) fn new(stream: std::net::TcpStream) -> Self {
+        Self::Unregistered { stream, was_read: false }
+    }
+
+    /// Its descriptor, while it has one.
+    pub(crate) fn fd(&self) -> Option<BorrowedFd<'_>> {
+        match self {
+            Self::Unregistered { stream, .. } => Some(stream.as_fd()),
+            Self::Registered(stream) => Some(stream.as_fd()),
+            Self::Closed => None,
+        }
+    }
+
+    /// For who waits for it by other means.
+    pub(crate) fn into_std(self) -> io::Result<std::net::TcpStream> {
+        match self {
+            Self::Unregistered { stream, .. } => Ok(stream),
+            Self::Registered(stream) => stream.into_std(),
+            Self::Closed => Err(io::ErrorKind::NotConnected.into()),
+        }
+    }
+
+    /// Sends what fits, so that its last packet waits for the end of the connection and is one with it; how much that was.
+    pub(crate) fn send_before_end(&self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.try_send(pieces, libc::MSG_MORE).unwrap_or(Ok(0))
+    }
+
+    /// `None` where it would have to wait.
+    fn try_send(&self, pieces: &[IoSlice<'_>], flags: libc::c_int) -> Option<io::Result<usize>> {
+        unless_blocked(SockRef::from(&self.fd()?).send_vectored_with_flags(pieces, flags | libc::MSG_NOSIGNAL))
+    }
+
+    fn registered(&mut self) -> io::Result<Pin<&mut TcpStream>> {
+        if !matches!(self, Self::Registered(_)) {
+            *self = Self::Registered(TcpStream::from_std(std::mem::replace(self, Self::Closed).into_std()?)?);
+        }
+        match self {
+            Self::Registered(stream) => Ok(Pin::new(stream)),
+            _ => Err(io::ErrorKind::NotConnected.into()),
+        }
+    }
+}
+
+/// What came of a call, or `None` where it would have had to wait.
+pub(crate) fn unless_blocked<T>(done: io::Result<T>) -> Option<io::Result<T>> {
+    Some(done).filter(|done| !done.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock))
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if let Self::Unregistered { stream, was_read } = &mut *self
+            && !std::mem::replace(was_read, true)
+            && let Some(read) = unless_blocked(stream.read(buffer.initialize_unfilled()))
+        {
+            return Poll::Ready(read.map(|count| buffer.advance(count)));
+        }
+        self.registered()?.poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Self::Registered(stream) => Pin::new(stream).poll_write(cx, bytes),
+            other => Pin::new(other).poll_write_vectored(cx, &[IoSlice::new(bytes)]),
+        }
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        if matches!(*self, Self::Unregistered { .. })
+            && let Some(sent) = self.try_send(pieces, 0)
+        {
+            return Poll::Ready(sent);
+        }
+        self.registered()?.poll_write_vectored(cx, pieces)
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(self.fd().map_or(Ok(()), |fd| SockRef::from(&fd).shutdown(Shutdown::Write)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    /// A socket at which these bytes have arrived, and its other end.
+    async fn after(bytes: &[u8]) -> (Socket, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        client.write_all(bytes).await.unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
+        stream.peek(&mut [0]).await.unwrap();
+        (Socket::new(stream.into_std().unwrap()), client)
+    }
+
+    #[tokio::test]
+    async fn a_request_that_is_there_is_answered_without_the_runtime_and_a_second_read_is_not() {
+        let (mut socket, mut client) = after(b"ab").await;
+        assert_eq!(socket.read_u8().await.unwrap(), b'a');
+        socket.write_all(b"c").await.unwrap();
+        assert_eq!(client.read_u8().await.unwrap(), b'c');
+        assert!(matches!(socket, Socket::Unregistered { .. }));
+        assert_eq!(socket.read_u8().await.unwrap(), b'b');
+        assert!(matches!(socket, Socket::Registered(_)));
+    }
+
+    #[tokio::test]
+    async fn more_than_fits_is_waited_for_and_arrives_whole() {
+        let (mut socket, mut client) = after(b"a").await;
+        SockRef::from(&socket.fd().unwrap()).set_send_buffer_size(4_096).unwrap();
+        let (sent, mut got): (Vec<u8>, _) = ((0..=250).cycle().take(1 << 20).collect(), Vec::new());
+        let send = async {
+            let first = socket.send_before_end(&[IoSlice::new(&sent)])?;
+            socket.write_all(&sent[first..]).await?;
+            socket.shutdown().await
+        };
+        tokio::try_join!(send, client.read_to_end(&mut got)).unwrap();
+        assert!(got == sent && matches!(socket, Socket::Registered(_)));
+    }
+}

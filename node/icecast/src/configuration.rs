@@ -1,0 +1,143 @@
+//! What the local Icecast is told: its configuration follows the mounts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::{Mount, MountName, SharedMap};
+use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
+use autoradio_runtime::address::reachable;
+use autoradio_watched::News;
+use tokio::{task::spawn_blocking, time::sleep};
+
+use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};
+use crate::{
+    context::{Config, Context},
+    rules::{Dialect, IcecastConfig, icecast_xml, relayed, with_inlets},
+};
+
+/// After generating a configuration, the task pauses this many times as long as that took: a large `apply` changes the mounts
+/// hundreds of times, and must not keep a core busy with configurations that are already out of date.
+const PAUSE_FACTOR: u32 = 4;
+/// The longest that a change waits for that pause.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// What the configuration hangs on besides the node's options. Views change all the time, and this seldom.
+#[derive(Clone, Default)]
+pub(super) struct Wanted {
+    mounts: SharedMap<MountName, Arc<Mount>>,
+    settings: Arc<ClusterSettings>,
+    /// Of mounts with a burst of their own, which is in milliseconds here and in bytes there.
+    bitrates_bits_per_s: BTreeMap<MountName, u64>,
+    relays: BTreeSet<MountName>,
+    inlets: BTreeSet<MountName>,
+    members: usize,
+    dialect: Dialect,
+}
+
+impl Wanted {
+    /// Takes a view in; whether something changed.
+    pub(super) fn update(&mut self, view: &ClusterView) -> bool {
+        let catalog = &view.catalog;
+        let changed = !catalog.mounts.ptr_eq(&self.mounts)
+            || view.settings != self.settings
+            || catalog.members.len() != self.members;
+        if changed {
+            self.inlets = with_inlets(catalog);
+            self.relays = relayed(&self.relays, catalog);
+            self.bitrates_bits_per_s.retain(|name, _| catalog.mounts.get(name) == self.mounts.get(name));
+            (self.mounts, self.settings, self.members) =
+                (catalog.mounts.clone(), view.settings.clone(), catalog.members.len());
+        }
+        // Measured once for a mount as it is: a bit rate wavers, and each reload is a risk.
+        let measured = self.bitrates_bits_per_s.len();
+        let here = view.loads.get(&view.me).into_iter().flat_map(|heard| &heard.load.mounts);
+        for (name, log) in here.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
+            if self.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some()) {
+                self.bitrates_bits_per_s.entry(name.clone()).or_insert(log.bitrate_bits_per_s);
+            }
+        }
+        changed || self.bitrates_bits_per_s.len() > measured
+    }
+
+    /// Icecast has one for all mounts, and drops their listeners with a source that says nothing for so long.
+    fn source_timeout_s(&self) -> u32 {
+        let holds = self.mounts.values().map(|mount| fallback::hold_of(mount, &self.mounts, &self.settings));
+        let longest = holds.fold(self.settings.hold, Ord::max);
+        u32::try_from(longest.as_secs().saturating_add(HOLD_MARGIN_S)).unwrap_or(u32::MAX)
+    }
+}
+
+/// Writes the configuration, and anew whenever another one is wanted; for ever.
+pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wanted: &mut Wanted, reloads: &Reloads) {
+    let (mut views, mut asked_at) = (ctx.view.watch(), None);
+    views.mark_changed();
+    while views.changed().await.is_ok() {
+        // With each start it may be another version.
+        let starts = ctx.metrics.icecast_starts_total.get().max(1);
+        let is_new = asked_at.replace(starts) != Some(starts);
+        if is_new {
+            wanted.dialect =
+                Dialect::of(&icecast_version(&ctx.config.icecast).await.and_then(Result::ok).unwrap_or_default());
+        }
+        let view = views.latest();
+        if wanted.update(&view) || is_new {
+            // With thousands of mounts this takes longer than the next view, so the loop would never yield its thread.
+            let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), wanted.clone()));
+            match spawn_blocking(move || configuration(&own.0, &own.1, &own.2, &own.3)).await {
+                Ok(text) => reloads.want(text, view.catalog.revision.unsigned_abs()),
+                Err(error) => tracing::error!(%error, "Icecast's configuration could not be generated"),
+            }
+            sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+        }
+    }
+}
+
+pub(super) fn configuration(config: &Config, share: &str, target: &Target, wanted: &Wanted) -> String {
+    let (secrets, host) = (&target.secrets, wanted.settings.domain().unwrap_or(&config.name));
+    let listen = config.icecast_listen;
+    let settings = IcecastConfig {
+        hostname: host.to_owned(),
+        admin: format!("hostmaster@{host}"),
+        dialect: wanted.dialect,
+        inlets: wanted.inlets.clone(),
+        layout: target.layout,
+        login_password: secrets.login.reveal().to_owned(),
+        bind: (!listen.ip().is_unspecified()).then(|| listen.ip()),
+        port: listen.port(),
+        source_password: secrets.source.reveal().to_owned(),
+        admin_password: secrets.admin.reveal().to_owned(),
+        relay_password: secrets.relay.reveal().to_owned(),
+        max_clients: config.max_clients.saturating_add(SPARE_CLIENTS),
+        source_timeout_s: wanted.source_timeout_s(),
+        front: config.http_listen.first().map(|front| reachable(*front)),
+        base_dir: share.to_owned(),
+        // Its own folder, which is its working directory.
+        log_dir: ".".to_owned(),
+        web_root: format!("{share}/web"),
+        admin_root: format!("{share}/admin"),
+    };
+    icecast_xml(&settings, &wanted.mounts, &wanted.bitrates_bits_per_s, &wanted.relays)
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Fallback;
+
+    use super::*;
+
+    #[test]
+    fn icecast_bears_a_silent_feed_until_the_latest_fallback_has_begun() {
+        let timeout_s = |mount: Mount| {
+            let mut wanted = Wanted::default();
+            wanted.mounts.insert(MountName::parse("/a").unwrap(), Arc::new(mount));
+            wanted.source_timeout_s()
+        };
+        let late = Mount { fallback_after_ms: Some(60_000), ..Mount::default() };
+        assert_eq!(timeout_s(late.clone()), 45, "there is no fallback to wait for");
+        assert_eq!(timeout_s(Mount { fallback: vec![Fallback::Silence], ..late }), 85);
+        assert_eq!(timeout_s(Mount { hold_ms: Some(600_000), ..Mount::default() }), 615);
+    }
+}

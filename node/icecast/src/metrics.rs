@@ -1,0 +1,35 @@
+//! The Prometheus metrics of this crate.
+
+use prometheus_client::{
+    metrics::{counter::Counter, gauge::Gauge},
+    registry::Registry,
+};
+
+use crate::state::SharedState;
+
+/// The Prometheus metrics of this crate.
+#[derive(Debug, Default)]
+pub struct Metrics {
+    /// Listeners at the local Icecast now.
+    pub icecast_listeners: Gauge,
+    /// Starts of the local Icecast.
+    pub icecast_starts_total: Counter,
+    /// Reconnects of this node's feeds to its local Icecast.
+    pub icecast_feeds_total: Counter,
+    /// How the local Icecast is.
+    pub icecast: SharedState,
+}
+
+impl Metrics {
+    /// Adds the metrics to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        // prometheus-client adds `_total` itself.
+        for (name, help, counter) in [
+            ("icecast_starts", "Starts of the local Icecast", &self.icecast_starts_total),
+            ("icecast_feeds", "Connections made to feed the local Icecast", &self.icecast_feeds_total),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+        registry.register("icecast_listeners", "Listeners at the local Icecast now", self.icecast_listeners.clone());
+    }
+}

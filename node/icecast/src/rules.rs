@@ -1,0 +1,340 @@
+//! icecast.xml for the Icecast that a node runs beside itself. The same input gives the same bytes, so that a changed
+//! text means a changed configuration.
+//!
+//! Icecast is fed the mounts whose logs the node has. Others it fetches from the node's own front when somebody
+//! asks for them: such a mount has a relay to fall back to, which is started by its first listener and ends with its last.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use autoradio_icy::{
+    head::bounded_text,
+    media_type::ICECAST_SANDBOX_HEADERS,
+    paths::{STREAM_PREFIX, url_path},
+};
+use autoradio_machine::{Mount, MountName, SharedMap};
+use autoradio_placement::seeded_hash::hash;
+use quick_xml::{
+    Writer,
+    events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
+};
+
+mod layout;
+mod listing;
+mod logins;
+mod relays;
+
+pub use layout::Layout;
+pub use listing::listeners;
+pub use logins::{LOGIN_PATH, LOGIN_USER, Login, Verdict, with_inlets};
+pub use relays::relayed;
+
+/// Icecast's own default burst, in bytes.
+pub const DEFAULT_BURST_BYTES: u64 = 65_536;
+/// Bounds of a mount's burst, in bytes.
+pub const BURST_BYTES: (u64, u64) = (16 * 1024, 2 * 1024 * 1024);
+/// Icecast's own default for how far a listener may lag, in bytes.
+const QUEUE_BYTES: u64 = 512 * 1024;
+/// The most that 2.5 takes for a number of clients; of sources, or of one mount's listeners, half as many.
+const CLIENTS_MAX: u32 = 32_768;
+/// The longest that 2.5 takes for a source's silence, in seconds.
+const SOURCE_TIMEOUT_MAX_S: u32 = 600;
+/// Sources allowed beyond the number of mounts: a new feed may come before the old one's end is noticed.
+const SPARE_SOURCES: usize = 8;
+/// How long a relay whose mount was silent waits before it may be tried again, in seconds: its listeners hear 404 meanwhile.
+/// In 2.4, and the least that 2.5 takes.
+const RELAY_AGAIN_S: (u32, u32) = (2, 15);
+/// What `<location>` begins with.
+const LOCATION: &str = "autoradio, configuration";
+/// The longest text that is written into an element, in bytes.
+const MAX_TEXT_BYTES: usize = 1024;
+
+/// Which words an Icecast knows: each complains of the other's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Dialect {
+    /// 2.4, and icecast-kh.
+    #[default]
+    V24,
+    /// 2.5 with its betas (2.4.99), and later.
+    V25,
+}
+
+impl Dialect {
+    /// 2.4's, or 2.5's.
+    fn pick<T>(self, (old, new): (T, T)) -> T {
+        if self == Self::V24 { old } else { new }
+    }
+
+    /// By what `icecast2 -v` says: `Icecast 2.5.0`.
+    #[must_use]
+    pub fn of(version: &str) -> Self {
+        let numbers: Vec<u32> = version.split(|c: char| !c.is_ascii_digit()).filter_map(|n| n.parse().ok()).collect();
+        if numbers[..] >= [2, 4, 99][..] { Self::V25 } else { Self::V24 }
+    }
+}
+
+/// What a node's Icecast is to be.
+#[derive(Clone, Debug)]
+pub struct IcecastConfig {
+    /// The name in Icecast's own URLs.
+    pub hostname: String,
+    /// Whom to write to.
+    pub admin: String,
+    /// Which words it knows.
+    pub dialect: Dialect,
+    /// Where mounts are in it.
+    pub layout: Layout,
+    /// The mounts that encoders may send to, where the layout has sources.
+    pub inlets: BTreeSet<MountName>,
+    /// What it tells the daemon when it asks about a source, and what the daemon reads such a source by.
+    pub login_password: String,
+    /// The address to listen on; `None` for all.
+    pub bind: Option<IpAddr>,
+    /// The port to listen on.
+    pub port: u16,
+    /// The password with which the daemon feeds mounts.
+    pub source_password: String,
+    /// The password of the user `admin`.
+    pub admin_password: String,
+    /// The password of relays.
+    pub relay_password: String,
+    /// At most so many connections.
+    pub max_clients: u32,
+    /// How long a source may say nothing, in seconds; more than the longest hold.
+    pub source_timeout_s: u32,
+    /// Where this node's front is reached from this machine; `None` where it has none, and only what is fed can be heard.
+    pub front: Option<SocketAddr>,
+    /// Where Icecast's own files are.
+    pub base_dir: String,
+    /// Where the log files go; must be writable by Icecast's user.
+    pub log_dir: String,
+    /// Icecast's web pages.
+    pub web_root: String,
+    /// Icecast's admin pages.
+    pub admin_root: String,
+}
+
+/// Writes the configuration. `bitrates_bits_per_s` has the mounts whose bit rate is known, `relays` those that are fetched when
+/// somebody asks for them.
+#[must_use]
+pub fn icecast_xml(
+    config: &IcecastConfig,
+    mounts: &SharedMap<MountName, Arc<Mount>>,
+    bitrates_bits_per_s: &BTreeMap<MountName, u64>,
+    relays: &BTreeSet<MountName>,
+) -> String {
+    let mut doc = Doc(Writer::new_with_indent(Vec::new(), b' ', 2));
+    doc.event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
+    doc.event(Event::Comment(BytesText::new(" Made by autoradio; changes are lost. ")));
+    doc.element("icecast", &[], |doc| {
+        doc.leaf("location", LOCATION);
+        doc.leaf("admin", &config.admin);
+        limits(doc, config, 2 * mounts.len() + relays.len());
+        doc.element("authentication", &[], |doc| {
+            doc.leaf("source-password", &config.source_password);
+            doc.leaf("relay-password", &config.relay_password);
+            doc.leaf("admin-user", "admin");
+            doc.leaf("admin-password", &config.admin_password);
+        });
+        doc.leaf("hostname", &config.hostname);
+        doc.element("listen-socket", &[], |doc| {
+            doc.leaf("port", &config.port.to_string());
+            if let Some(bind) = config.bind {
+                doc.leaf("bind-address", &bind.to_string());
+            }
+        });
+        doc.element("http-headers", &[], |doc| {
+            doc.empty("header", &[("name", "Access-Control-Allow-Origin"), ("value", "*")]);
+            for (name, value) in ICECAST_SANDBOX_HEADERS {
+                doc.empty("header", &[("name", name), ("value", value)]);
+            }
+        });
+        doc.leaf("master-update-interval", &config.dialect.pick(RELAY_AGAIN_S).to_string());
+        for (name, settings) in mounts {
+            let relay = config.front.filter(|_| relays.contains(name));
+            mount(doc, config, (name, settings), bitrates_bits_per_s.get(name).copied(), relay.is_some());
+            if let Some(front) = relay {
+                self::relay(doc, config, front, name, settings);
+            }
+            logins::inlet(doc, config, name);
+        }
+        // Its own pages need their styles.
+        doc.leaf("fileserve", "1");
+        paths(doc, config, mounts.keys());
+        doc.element("logging", &[], |doc| {
+            doc.leaf("accesslog", "access.log");
+            doc.leaf("errorlog", "error.log");
+            doc.leaf("loglevel", "3");
+            // In KiB: small, because nobody looks after this folder.
+            doc.leaf("logsize", "10000");
+        });
+        doc.element("security", &[], |doc| {
+            doc.leaf("chroot", "0");
+            if config.dialect == Dialect::V25 {
+                doc.element("prng-seed", &[("type", "profile")], |doc| doc.event(Event::Text(BytesText::new("linux"))));
+            }
+        });
+    });
+    let text = doc.finish();
+    text.replacen(LOCATION, &format!("{LOCATION} {:08x}", hash(&text) >> 32), 1)
+}
+
+/// Which configuration this is, or Icecast's statistics were made under: `<location>` has a checksum, so that a reload can be seen.
+#[must_use]
+pub fn mark(xml: &str) -> Option<&str> {
+    Some(xml.split_once("<location>")?.1.split_once("</location>")?.0)
+}
+
+fn limits(doc: &mut Doc, config: &IcecastConfig, sources: usize) {
+    doc.element("limits", &[], |doc| {
+        doc.leaf("clients", &config.max_clients.min(CLIENTS_MAX).to_string());
+        doc.leaf("sources", &sources.saturating_add(SPARE_SOURCES).to_string());
+        doc.leaf("queue-size", &QUEUE_BYTES.to_string());
+        doc.leaf("client-timeout", "30");
+        doc.leaf("header-timeout", "15");
+        let longest_s = config.dialect.pick((u32::MAX, SOURCE_TIMEOUT_MAX_S));
+        doc.leaf("source-timeout", &config.source_timeout_s.min(longest_s).to_string());
+        doc.leaf("burst-size", &DEFAULT_BURST_BYTES.to_string());
+    });
+}
+
+fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item = &'a MountName>) {
+    doc.element("paths", &[], |doc| {
+        doc.leaf("basedir", &config.base_dir);
+        doc.leaf("logdir", &config.log_dir);
+        doc.leaf("webroot", &config.web_root);
+        doc.leaf("adminroot", &config.admin_root);
+        let mut alias = |from: &str, to: &str| doc.empty("alias", &[("source", from), ("destination", to)]);
+        alias("/", "/status.xsl");
+        for name in mounts.filter(|_| config.layout == Layout::WithSources) {
+            alias(name.as_str(), &config.layout.fed(name));
+            alias(&Layout::inlet(name, &config.login_password), name.as_str());
+        }
+    });
+}
+
+/// One mount, with every value written out: Icecast 2.4 keeps old values of a running source where a reload says
+/// nothing of them.
+fn mount(
+    doc: &mut Doc,
+    config: &IcecastConfig,
+    (name, mount): (&MountName, &Mount),
+    bitrate_bits_per_s: Option<u64>,
+    has_relay: bool,
+) {
+    let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
+    doc.element("mount", &[("type", "normal")], |doc| {
+        doc.leaf("mount-name", &config.layout.fed(name));
+        // Else titles leave in Latin-1, with `&#8211;` for what that lacks.
+        doc.leaf("charset", "UTF-8");
+        logins::of_feed(doc, config, name);
+        doc.leaf("max-listeners", &max_listeners(config, mount));
+        doc.leaf("burst-size", &burst.to_string());
+        doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
+        if has_relay {
+            doc.leaf("fallback-mount", &config.layout.relayed(name));
+            // Whom the relay has, it keeps: a change would be heard.
+            doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
+        }
+        doc.leaf("public", if mount.public { "1" } else { "0" });
+        let texts = [
+            ("stream-name", &mount.title),
+            ("stream-description", &mount.description),
+            ("genre", &mount.genre),
+            ("stream-url", &mount.url),
+        ];
+        for (element, text) in texts {
+            if let Some(text) = text.as_ref().filter(|t| !t.is_empty()) {
+                doc.leaf(element, text);
+            }
+        }
+    });
+}
+
+/// Never -1, 2.4's word for no bound: 2.5 logs that as an error.
+fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
+    mount.max_listeners.unwrap_or(config.max_clients).min(CLIENTS_MAX / 2).to_string()
+}
+
+/// The relay that a mount falls back to, in a place where no mount can be.
+fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountName, mount: &Mount) {
+    let at = &config.layout.relayed(name);
+    doc.element("mount", &[("type", "normal")], |doc| {
+        doc.leaf("mount-name", at);
+        doc.leaf("max-listeners", &max_listeners(config, mount));
+        doc.leaf("hidden", "1");
+        doc.leaf("public", "0");
+        doc.leaf("charset", "UTF-8");
+    });
+    let upstream = |doc: &mut Doc| {
+        doc.leaf("server", &front.ip().to_string());
+        doc.leaf("port", &front.port().to_string());
+        doc.leaf("mount", &format!("{STREAM_PREFIX}{}", url_path(name)));
+        doc.leaf("relay-shoutcast-metadata", "1");
+    };
+    doc.element("relay", &[], |doc| {
+        doc.leaf("local-mount", at);
+        doc.leaf("on-demand", "1");
+        match config.dialect {
+            Dialect::V24 => upstream(doc),
+            Dialect::V25 => doc.element("upstream", &[("type", "default")], upstream),
+        }
+    });
+}
+
+/// The burst in bytes: Icecast's default unless a burst is set and the bit rate known. A power of two, so that a bit
+/// rate that wavers does not change the configuration each second.
+fn burst_bytes(burst_ms: Option<u32>, bitrate_bits_per_s: Option<u64>) -> u64 {
+    match (burst_ms, bitrate_bits_per_s) {
+        (Some(0), _) => 0,
+        (Some(ms), Some(rate)) if rate > 0 => {
+            let bytes = u64::from(ms).saturating_mul(rate) / 8_000;
+            bytes.clamp(BURST_BYTES.0, BURST_BYTES.1).next_power_of_two()
+        }
+        _ => DEFAULT_BURST_BYTES,
+    }
+}
+
+/// Without what XML 1.0 does not allow, not even escaped.
+fn clean(text: &str) -> String {
+    bounded_text(text, MAX_TEXT_BYTES).replace(['\u{fffe}', '\u{ffff}'], "")
+}
+
+/// An XML document in memory.
+struct Doc(Writer<Vec<u8>>);
+
+impl Doc {
+    fn event(&mut self, event: Event<'_>) {
+        self.0.write_event(event).expect("writing to memory cannot fail");
+    }
+
+    fn element(&mut self, name: &str, attributes: &[(&str, &str)], inside: impl FnOnce(&mut Self)) {
+        self.event(Event::Start(BytesStart::new(name).with_attributes(attributes.iter().copied())));
+        inside(self);
+        self.event(Event::End(BytesEnd::new(name)));
+    }
+
+    fn empty(&mut self, name: &str, attributes: &[(&str, &str)]) {
+        let mut element = BytesStart::new(name);
+        attributes.iter().for_each(|(name, text)| element.push_attribute((*name, clean(text).as_str())));
+        self.event(Event::Empty(element));
+    }
+
+    fn leaf(&mut self, name: &str, text: &str) {
+        self.event(Event::Start(BytesStart::new(name)));
+        self.event(Event::Text(BytesText::new(&clean(text))));
+        self.event(Event::End(BytesEnd::new(name)));
+    }
+
+    fn finish(self) -> String {
+        let mut text = String::from_utf8(self.0.into_inner()).expect("only text was written");
+        text.push('\n');
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,64 @@
+//! Icecast's list of its mounts (`/admin/listmounts`).
+
+use std::collections::BTreeMap;
+
+use autoradio_icy::paths::STREAM_PREFIX;
+use autoradio_machine::MountName;
+use quick_xml::{Reader, events::Event};
+
+use super::Layout;
+
+/// How many hear each mount there, without the daemon's own connections, and besides those that the front counts: to it a relay is
+/// one listener.
+///
+/// # Errors
+/// What is wrong with the list.
+pub fn listeners(listing: &str, layout: Layout) -> Result<BTreeMap<MountName, u32>, String> {
+    let (mut reader, mut heard) = (Reader::from_str(listing), BTreeMap::<_, u32>::new());
+    let (mut mount, mut in_listeners) = (None, false);
+    loop {
+        match reader.read_event().map_err(|error| error.to_string())? {
+            Event::Start(start) if start.name().as_ref() == "source" => {
+                let name = start.try_get_attribute("mount").map_err(|error| error.to_string())?;
+                let name = name.and_then(|name| quick_xml::escape::unescape(&name.value).ok().map(String::from));
+                let relayed = |path: &str| Some((layout.fed_at(path.strip_prefix(STREAM_PREFIX)?)?, 1));
+                mount = name.and_then(|path| layout.fed_at(&path).map(|name| (name, 0)).or_else(|| relayed(&path)));
+            }
+            Event::Start(start) => in_listeners = start.name().as_ref() == "listeners",
+            Event::Text(text) if in_listeners => {
+                let count: u32 = text.trim().parse().map_err(|_| "its listeners are no number")?;
+                if let Some((name, counted)) = mount.take().filter(|(_, counted)| count > *counted) {
+                    let sum = heard.entry(name).or_default();
+                    *sum = sum.saturating_add(count - counted);
+                }
+            }
+            Event::End(_) => in_listeners = false,
+            Event::Eof => return Ok(heard),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As Icecast 2.4.4 writes it.
+    #[test]
+    fn everybody_is_counted_once() {
+        let source = |mount: &str, listeners: u32| {
+            format!(
+                r#"<source mount="{mount}"><fallback>/_stream{mount}</fallback><listeners>{listeners}</listeners><Connected>5</Connected></source>"#
+            )
+        };
+        let sources = [source("/_stream/a.mp3", 3), source("/a.mp3", 0), source("/é&amp;b.ogg", 12), source("/c", 1)];
+        let listing = format!("<?xml version=\"1.0\"?>\n<icestats>{}</icestats>\n", sources.concat());
+        let heard = |layout| {
+            listeners(&listing, layout).unwrap().iter().map(|(name, n)| format!("{name} {n}")).collect::<Vec<_>>()
+        };
+        assert_eq!(heard(Layout::ListenersOnly), ["/a.mp3 2", "/c 1", "/é&b.ogg 12"]);
+        assert_eq!(heard(Layout::WithSources), ["/a.mp3 3"], "the others are encoders', and the daemon hears them");
+        assert!(listeners("<icestats/>", Layout::ListenersOnly).unwrap().is_empty());
+        assert!(listeners("<icestats><source mount=\"/a\"></icestats>", Layout::ListenersOnly).is_err());
+    }
+}

@@ -1,0 +1,102 @@
+use autoradio_placement::example::{self, name};
+
+use super::*;
+
+fn config() -> IcecastConfig {
+    IcecastConfig {
+        hostname: "host1.radio.test".into(),
+        admin: "admin@radio.test".into(),
+        dialect: Dialect::V24,
+        layout: Layout::ListenersOnly,
+        inlets: [name("/a&b.mp3")].into(),
+        login_password: "l0gin".into(),
+        bind: Some(IpAddr::from([192, 0, 2, 1])),
+        port: 8000,
+        source_password: "s3cret&<".into(),
+        admin_password: "adm1n".into(),
+        relay_password: "r3lay".into(),
+        max_clients: 500,
+        source_timeout_s: 60,
+        front: Some(([127, 0, 0, 1], 80).into()),
+        base_dir: "/usr/share/icecast2".into(),
+        log_dir: "/var/lib/autoradio/icecast".into(),
+        web_root: "/usr/share/icecast2/web".into(),
+        admin_root: "/usr/share/icecast2/admin".into(),
+    }
+}
+
+#[test]
+fn the_whole_file() {
+    let mut live = example::mount();
+    live.title = Some("Tom & \"Jerry\" <live>".into());
+    live.genre = Some("talk]]>\u{1}\u{0}".into());
+    live.url = Some("https://radio.test/?a=1&b=2".into());
+    live.burst_ms = Some(4_000);
+    live.public = true;
+    live.max_listeners = Some(20);
+    let mounts = [(name("/z'é.ogg"), Arc::new(example::mount())), (name("/a&b.mp3"), Arc::new(live))];
+    let mounts = SharedMap::from_iter(mounts);
+    let rates = [(name("/a&b.mp3"), 128_000)].into();
+    let relays = [name("/z'é.ogg")].into();
+    let text = icecast_xml(&config(), &mounts, &rates, &relays);
+    insta::assert_snapshot!(text);
+    assert_eq!(text, icecast_xml(&config(), &mounts, &rates, &relays));
+    let without_front = icecast_xml(&IcecastConfig { front: None, ..config() }, &mounts, &rates, &relays);
+    assert!(!without_front.contains("relay>") && !without_front.contains("fallback"));
+}
+
+#[test]
+fn with_sources_in_both_dialects() {
+    let mounts = SharedMap::unit(name("/a&b.mp3"), Arc::new(example::mount()));
+    let [old, new] = ["Icecast 2.4.4", "Icecast 2.5.0"].map(|version| {
+        let config = IcecastConfig { dialect: Dialect::of(version), layout: Layout::WithSources, ..config() };
+        icecast_xml(&config, &mounts, &BTreeMap::new(), &[name("/a&b.mp3")].into())
+    });
+    assert_ne!(mark(&old), mark(&new));
+    insta::assert_snapshot!(old + &new);
+    assert_eq!(
+        ["Icecast 2.4.0-kh22", "", "Icecast 2.4.99.3"].map(Dialect::of),
+        [Dialect::V24, Dialect::V24, Dialect::V25]
+    );
+}
+
+#[test]
+fn bursts() {
+    assert_eq!(burst_bytes(None, Some(128_000)), 65_536);
+    assert_eq!(burst_bytes(Some(4_000), None), 65_536);
+    assert_eq!(burst_bytes(Some(0), Some(128_000)), 0);
+    assert_eq!(burst_bytes(Some(4_000), Some(128_000)), 65_536);
+    assert_eq!(burst_bytes(Some(4_000), Some(131_000)), 65_536);
+    assert_eq!(burst_bytes(Some(10_000), Some(128_000)), 262_144);
+    assert_eq!(burst_bytes(Some(1), Some(1)), BURST_BYTES.0);
+    assert_eq!(burst_bytes(Some(u32::MAX), Some(u64::MAX)), BURST_BYTES.1);
+}
+
+proptest::proptest! {
+    /// Whatever people type comes back from a reader of XML as it was, without control characters.
+    #[test]
+    fn hostile_texts_are_read_back(title in "\\PC{0,40}", description in proptest::string::string_regex("(?s).{0,40}").unwrap()) {
+        let mut settings = example::mount();
+        settings.title = Some(title.clone());
+        settings.description = Some(description.clone());
+        let text = icecast_xml(&config(), &SharedMap::unit(name("/a"), Arc::new(settings)), &BTreeMap::new(), &BTreeSet::new());
+        let mut reader = quick_xml::Reader::from_str(&text);
+        let (mut inside, mut found) = (String::new(), BTreeMap::<String, String>::new());
+        loop {
+            match reader.read_event().unwrap() {
+                Event::Start(start) => inside = start.name().as_ref().to_owned(),
+                Event::End(_) => inside.clear(),
+                Event::Text(piece) => found.entry(inside.clone()).or_default().push_str(&piece),
+                Event::GeneralRef(entity) => {
+                    let reference = format!("&{};", &*entity);
+                    found.entry(inside.clone()).or_default().push_str(&quick_xml::escape::unescape(&reference).unwrap());
+                }
+                Event::Eof => break,
+                _ => {}
+            }
+        }
+        let clean = |text: &str| text.chars().filter(|c| !autoradio_text::sanitize::is_unsafe(*c) && !matches!(c, '\u{fffe}' | '\u{ffff}')).collect::<String>();
+        proptest::prop_assert_eq!(found.get("stream-name").cloned().unwrap_or_default(), clean(&title));
+        proptest::prop_assert_eq!(found.get("stream-description").cloned().unwrap_or_default(), clean(&description));
+    }
+}

@@ -1,0 +1,254 @@
+//! The log as the local Icecast's feed reads it.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use autoradio_cluster::view::ViewHandle;
+use autoradio_machine::MountName;
+use autoradio_media::{Change, Container, FrameKind, Position};
+use autoradio_placement::fallback;
+use autoradio_stream::logs::{LiveMount, OnAir};
+use autoradio_text::Title;
+use bytes::Bytes;
+use tokio::{sync::watch, time::timeout};
+
+use crate::{Beginning, Next, Tap};
+
+/// A feed is given so much at once at most.
+const READ_BYTES: usize = 64 * 1024;
+/// Audio that a new feed begins with: Icecast keeps its own burst for listeners.
+const BURST_US: u64 = 2_000_000;
+/// Frames are gathered for so long before they are sent on: Icecast costs by the write.
+const GATHER: Duration = Duration::from_millis(250);
+
+/// How often is looked whether a mount that has no source is still there.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// The same while it is fed and nothing comes.
+const SILENT_LOOK_EVERY: Duration = Duration::from_secs(1);
+/// By then all who came before the source left have been counted.
+const UNHEARD_HOLD: Duration = Duration::from_secs(3);
+/// A source that is there may pause between its frames for so long, however short the hold is: Icecast's own default.
+const SOURCE_PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// A reader of a mount's log, which does not keep it: a log that nobody else wants is forgotten, and this ends.
+pub(crate) struct LogTap {
+    live: Weak<LiveMount>,
+    name: MountName,
+    appends: watch::Receiver<u64>,
+    view: ViewHandle,
+    on_air: OnAir,
+    /// The frame that this connection began with, and the one that was read last.
+    first: Option<Position>,
+    at: Option<Position>,
+    content_type: String,
+    begin: Option<Bytes>,
+}
+
+impl LogTap {
+    /// A reader of this log.
+    #[must_use]
+    pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: OnAir) -> Self {
+        Self {
+            live: Arc::downgrade(live),
+            name: live.name().clone(),
+            appends: live.appends(),
+            view,
+            on_air,
+            first: None,
+            at: None,
+            content_type: String::new(),
+            begin: None,
+        }
+    }
+
+    fn hold(&self) -> Option<Duration> {
+        fallback::hold(&self.view.now(), &self.name)
+    }
+
+    /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.
+    fn is_held(&self, silent: Duration) -> bool {
+        let catalog = &self.view.now().catalog;
+        let has_source = catalog.origins.contains_key(&self.name);
+        let will_go_on = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
+        self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
+            && !self.on_air.isolation().is_starved(&self.name)
+            && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
+    }
+
+    /// Starts at a join point, if frames come in and there is one.
+    fn join(&mut self, live: &LiveMount) -> Option<Beginning> {
+        if !live.live() || live.catching_up() {
+            return None;
+        }
+        let (point, content_type, title) = live.with_log(|log| {
+            let point = log.join_point(BURST_US)?;
+            let content_type = log.epoch_start(point.first.epoch).map(|e| e.content_type.clone());
+            Some((point, content_type.unwrap_or_default(), log.title()))
+        })?;
+        self.first = Some(point.first);
+        self.at = Some(match point.first {
+            Position { epoch, seq: 0 } => Position { epoch: epoch.saturating_sub(1), seq: u64::MAX },
+            Position { epoch, seq } => Position { epoch, seq: seq - 1 },
+        });
+        self.begin = point.header.map(|header| header.data);
+        self.content_type.clone_from(&content_type);
+        let view = self.view.now();
+        let ice = view.catalog.origins.get(&self.name).map(|claim| claim.origin.ice.clone());
+        Some(Beginning {
+            content_type,
+            ice: ice.unwrap_or_default().into_iter().collect(),
+            title: title.unwrap_or_default(),
+        })
+    }
+
+    /// What the log has after what was read last; `None` where that is nothing.
+    fn read(&mut self, live: &LiveMount) -> Option<Next> {
+        // What comes next has left the log: begin anew, with headers and at a join point.
+        let Ok(frames) = live.with_log(|log| log.after(self.at, READ_BYTES)) else { return Some(Next::NewType) };
+        let mut audio = Vec::new();
+        for frame in frames {
+            let content_type =
+                live.with_log(|log| log.epoch_start(frame.position.epoch).map(|e| e.content_type.clone()));
+            // Icecast would go on with the old header of WebM, and its listeners with their old decoders.
+            let is_other = Some(frame.position) != self.first
+                && live.with_log(|log| log.change(&frame)).is_some_and(|change| change != Change::Setup);
+            if is_other || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
+                return Some(Next::NewType);
+            }
+            if frame.kind != FrameKind::Title {
+                audio.push(frame.data);
+            } else if audio.is_empty() {
+                self.at = Some(frame.position);
+                return Some(Next::Title(Title::decode(&frame.data)));
+            } else {
+                // Sent with the next call, after the audio before it.
+                break;
+            }
+            self.at = Some(frame.position);
+        }
+        (!audio.is_empty()).then_some(Next::Audio(audio))
+    }
+}
+
+#[async_trait::async_trait]
+impl Tap for LogTap {
+    async fn begin(&mut self) -> Option<Beginning> {
+        loop {
+            self.appends.mark_unchanged();
+            // Let go of before anything is waited for.
+            if let Some(beginning) = self.live.upgrade().and_then(|live| self.join(&live)) {
+                return Some(beginning);
+            }
+            self.hold()?;
+            // Wakes for the check above also while nothing comes.
+            if matches!(timeout(LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
+                return None;
+            }
+        }
+    }
+
+    async fn next(&mut self) -> Next {
+        if let Some(header) = self.begin.take() {
+            return Next::Audio(vec![header]);
+        }
+        loop {
+            self.appends.mark_unchanged();
+            let Some((next, silent)) =
+                self.live.upgrade().map(|live| (self.read(&live), live.silent_for().unwrap_or_default()))
+            else {
+                return Next::End;
+            };
+            if let Some(next) = next {
+                if matches!(next, Next::Audio(_)) {
+                    tokio::time::sleep(GATHER).await;
+                }
+                return next;
+            }
+            if !self.is_held(silent) || matches!(timeout(SILENT_LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
+                return Next::End;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Catalog;
+    use autoradio_media::{EpochStart, Frame};
+    use autoradio_placement::{ClusterView, fixture};
+
+    use super::*;
+
+    /// MP3 frames of a second each, at 44.1 kHz (0x90) or 48 (0x94).
+    fn append(live: &LiveMount, epoch: u64, rate: u8) {
+        live.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+        let (kind, data) = (FrameKind::Join, Bytes::from([[0xff, 0xfb, rate, 0xc0], [0; 4]].concat()));
+        let frame = |seq| Frame { position: Position { epoch, seq }, kind, duration_us: 1_000_000, data: data.clone() };
+        live.append(vec![frame(0), frame(1)], None).unwrap();
+    }
+
+    #[test]
+    fn a_stream_that_decoders_cannot_follow_gets_a_new_connection_once() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
+        let live = on_air.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, on_air.clone());
+        let is_audio = |next| matches!(next, Some(Next::Audio(frames)) if frames.len() == 2);
+        append(&live, 1, 0x90);
+        assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
+        append(&live, 2, 0x90);
+        assert!(is_audio(tap.read(&live)));
+        append(&live, 3, 0x94);
+        assert_eq!(tap.read(&live), Some(Next::NewType));
+        assert!(tap.join(&live).is_some() && is_audio(tap.read(&live)));
+    }
+
+    #[test]
+    fn a_title_that_an_older_origin_did_not_clean_reaches_icecast_clean() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.mp3").unwrap());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
+        let live = on_air.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, on_air.clone());
+        append(&live, 1, 0x90);
+        assert!(tap.join(&live).is_some() && tap.read(&live).is_some());
+        let (position, data) = (Position { epoch: 1, seq: 2 }, Bytes::from_static(b"a';StreamUrl='b\r\n"));
+        live.append(vec![Frame { position, kind: FrameKind::Title, duration_us: 0, data }], None).unwrap();
+        let Some(Next::Title(title)) = tap.read(&live) else { panic!("the title is next") };
+        assert_eq!(title.text(), "a’;StreamUrl=’b");
+        assert_eq!(tap.join(&live).unwrap().title, title);
+    }
+
+    #[test]
+    fn without_a_hold_a_source_may_still_pause_between_its_frames() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
+        let live = on_air.open(&name, &Catalog::default());
+        let is_held = |view: &ClusterView, silent_s| {
+            let (_pictures, view) = ViewHandle::channel(view.clone());
+            LogTap::new(&live, view, on_air.clone()).is_held(Duration::from_secs(silent_s))
+        };
+        let mut view = fixture::view();
+        Arc::make_mut(view.catalog.mounts.get_mut(&name).unwrap()).hold_ms = Some(0);
+        assert!(is_held(&view, 1) && !is_held(&view, 10));
+        on_air.isolation().set(Some([name.clone()].into()));
+        assert!(!is_held(&view, 1), "the mount is starved");
+        on_air.isolation().set(None);
+        view.catalog.origins.remove(&name);
+        assert!(!is_held(&view, 1));
+    }
+
+    /// The local Icecast's feed held the log of every mount for good: stations that had gone stayed in the status.
+    #[tokio::test]
+    async fn a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends() {
+        let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
+        let (_pictures, view) = ViewHandle::channel(fixture::view());
+        let live = on_air.open(&name, &Catalog::default());
+        let mut tap = LogTap::new(&live, view, on_air.clone());
+        assert!(on_air.remove_unused(&live));
+        drop(live);
+        assert!(on_air.get(&name).is_none());
+        assert_eq!(timeout(Duration::from_secs(10), tap.begin()).await, Ok(None));
+        assert_eq!(timeout(Duration::from_secs(10), tap.next()).await, Ok(Next::End));
+    }
+}

@@ -1,0 +1,71 @@
+//! The media types and headers that keep a browser from running a stream as a web page.
+
+/// The type of every stream whose own type is not in [`ALLOWED`]. Browsers download it.
+const OPAQUE: &str = "application/octet-stream";
+
+/// Types that browsers play or download, and never render as a document. Playlist types are absent on purpose: a player
+/// would open the URLs in such a stream.
+const ALLOWED: &[&str] = &[
+    "application/ogg",
+    "application/x-ogg",
+    "audio/aac",
+    "audio/aacp",
+    "audio/ac3",
+    "audio/basic",
+    "audio/eac3",
+    "audio/flac",
+    "audio/mp3",
+    "audio/mp4",
+    "audio/mpeg",
+    "audio/mpeg3",
+    "audio/ogg",
+    "audio/opus",
+    "audio/wav",
+    "audio/webm",
+    "audio/x-aac",
+    "audio/x-flac",
+    "audio/x-hx-aac-adts",
+    "audio/x-matroska",
+    "audio/x-mp3",
+    "audio/x-mpeg",
+    "audio/x-ogg",
+    "audio/x-wav",
+    "video/mp2t",
+    "video/mp4",
+    "video/mpeg",
+    "video/nsv",
+    "video/ogg",
+    "video/webm",
+    "video/x-matroska",
+];
+
+/// Header lines for every response that carries bytes from a source. The sandbox disables scripts and gives the response an
+/// origin of its own.
+pub(crate) const SANDBOX_HEADERS: &str = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n";
+
+/// The same for the local Icecast, where they also apply to its status page, which has links to playlists.
+pub const ICECAST_SANDBOX_HEADERS: [(&str, &str); 2] =
+    [("X-Content-Type-Options", "nosniff"), ("Content-Security-Policy", "sandbox allow-downloads")];
+
+/// The `Content-Type` that listeners receive for a stream of the announced type. Parameters are dropped.
+#[must_use]
+pub fn for_listeners(announced: &str) -> &'static str {
+    let essence = announced.split(';').next().unwrap_or_default().trim();
+    ALLOWED.iter().copied().find(|allowed| allowed.eq_ignore_ascii_case(essence)).unwrap_or(OPAQUE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_listed_types_are_served() {
+        assert_eq!(for_listeners(" Audio/AACP ; rate=44100"), "audio/aacp");
+        assert_eq!(for_listeners("audio/mpeg;, text/html"), "audio/mpeg");
+        let documents = ["text/html", "application/xhtml+xml", "image/svg+xml", "audio/x+xml", "application/pdf"];
+        let others = ["", "text/javascript", "audio/x-mpegurl", "audio/mpeg, text/html", "multipart/x-mixed-replace"];
+        for announced in documents.into_iter().chain(others) {
+            assert_eq!(for_listeners(announced), OPAQUE, "{announced}");
+        }
+    }
+}

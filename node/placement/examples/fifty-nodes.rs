@@ -1,0 +1,121 @@
+//! What a cluster of 50 nodes and 1,000 mounts on air costs each node: `scripts/bench-views`. Figures: docs/benchmarks.md.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures time")]
+#![allow(clippy::print_stdout, reason = "that is its purpose")]
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hint::black_box,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_http::status_json::{IcecastServer, icecast_status_json, status_json};
+use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicFace};
+use autoradio_placement::{
+    ClusterView, Heard, Load, MountLoad,
+    followers::{Followed, Spread},
+    load_change::LoadChange,
+};
+
+const NODES: NodeId = 50;
+const MOUNTS: u64 = 1_000;
+/// The quickest of so many: what else runs on the machine makes the others slower.
+const ROUNDS: u32 = 200;
+
+fn name(n: u64) -> MountName {
+    MountName::parse(&format!("/station-{n}.mp3")).expect("it is one")
+}
+
+fn log(n: u64, seq: u64) -> MountLoad {
+    MountLoad {
+        has_waiting_source: false,
+        is_leftover: false,
+        epoch: 1_000 + n,
+        seq,
+        live: true,
+        listeners: 12,
+        bitrate_bits_per_s: 128_000,
+        codec: "mp3 44100 Hz stereo".into(),
+        content_type: "audio/mpeg".into(),
+        title: format!("An artist with a name - a title of some length ({n})").as_str().into(),
+    }
+}
+
+/// All nodes fit, each mount from one of them and copied by those that follow it.
+fn view() -> ClusterView {
+    let mut view =
+        ClusterView { me: 1, leader: Some(1), voters: vec![1, 2, 3, 4, 5], quorum: true, ..ClusterView::default() };
+    let load = Load { ready: true, version: "0.1.0".into(), icecast: "running".into(), ..Load::default() };
+    for id in 1..=NODES {
+        let public = PublicFace { http_port: 80, ..PublicFace::default() };
+        let member = Member { id, name: format!("host{id}"), public, ..Member::default() };
+        view.catalog.members.insert(id, Arc::new(member));
+        view.loads.insert(id, Heard { age_ms: 100, load: Arc::new(load.clone()) });
+    }
+    let settings: Mount = serde_json::from_str(r#"{"username":"source","password_hash":"x"}"#).expect("a mount");
+    let (settings, spread) = (Arc::new(settings), Spread::of(&view));
+    for n in 0..MOUNTS {
+        let (mount, node) = (name(n), 1 + n % NODES);
+        let origin = Arc::new(Origin {
+            node,
+            content_type: "audio/mpeg".into(),
+            source: "198.51.100.7:40312".into(),
+            user_agent: "butt 1.40".into(),
+            ice: BTreeMap::new(),
+            ..Origin::default()
+        });
+        view.catalog.mounts.insert(mount.clone(), settings.clone());
+        view.catalog.origins.insert(mount.clone(), Claim { epoch: 1_000 + n, origin });
+        for holder in spread.followers(&mount, node).into_iter().chain([node]) {
+            let heard = view.loads.get_mut(&holder).expect("it is a node");
+            Arc::make_mut(&mut heard.load).mounts.insert(mount.clone(), log(n, 1_000_000));
+        }
+    }
+    view
+}
+
+fn quickest<T>(mut work: impl FnMut() -> T) -> Duration {
+    let once = |_| {
+        let began = Instant::now();
+        black_box(work());
+        began.elapsed()
+    };
+    (0..ROUNDS).map(once).min().unwrap_or_default()
+}
+
+fn row(what: &str, figure: String) {
+    println!("| {what} | {figure} |");
+}
+
+fn ms(time: Duration) -> String {
+    format!("{:.3} ms", time.as_secs_f64() * 1_000.0)
+}
+
+fn main() {
+    let (view, nobody) = (view(), BTreeSet::new());
+    row(
+        "who follows what, found out anew",
+        ms(quickest(|| {
+            let mut followed = Followed::default();
+            followed.update(&view);
+            followed
+        })),
+    );
+    let mut followed = Followed::default();
+    row("who follows what, in a view in which that did not change", ms(quickest(|| followed.update(&view))));
+    row(
+        "mounts that a node copies, whether it has an Icecast or not",
+        followed.desired_logs(&view, &nobody).len().to_string(),
+    );
+    let before = &*view.loads[&1].load;
+    let mut after = before.clone();
+    after.mounts.values_mut().for_each(|log| log.seq += 40);
+    let bytes = |text: serde_json::Result<Vec<u8>>| format!("{} bytes", text.map_or(0, |text| text.len()));
+    row("a load report, the first", bytes(serde_json::to_vec(&after)));
+    row("a load report, each second", bytes(serde_json::to_vec(&LoadChange::between(before, &after))));
+    row("`/status.json`, once a second for all who ask", ms(quickest(|| status_json(&view))));
+    let server = IcecastServer { admin: "", location: "", server_id: "autoradio", start_iso8601: "" };
+    row("`/status-json.xsl`, once a second for all who ask", ms(quickest(|| icecast_status_json(&view, &server))));
+    let page = icecast_status_json(&view, &server);
+    row("`/status-json.xsl`, for each who asks", ms(quickest(|| page.for_host("http", "radio.example.org"))));
+}

@@ -1,0 +1,216 @@
+//! Which nodes to send listeners to, and in which order.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use autoradio_icy::paths::url_path;
+use autoradio_machine::{Filter, LbPolicy, Member, MountName, NodeId, Policy};
+
+use crate::{
+    ClusterView, Load,
+    bandwidth::{Limit, Room, has_room, listener_bytes_per_s, reported_bits_per_s, used_bytes_per_s},
+    fitness::{Unfit, fitness, is_in_service, usable},
+    host::node_host,
+    seeded_hash::Dice,
+};
+
+/// A node and its weight: the number of listeners that it has room for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Weighted {
+    pub node: NodeId,
+    pub weight: u64,
+}
+
+/// How many more listeners a node can take, by the scarcest resource that the policy looks at; `None` for any number.
+fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes_per_s: u64) -> Option<u64> {
+    let max_clients = member.public.max_clients;
+    let by_clients = (max_clients > 0).then(|| u64::from(max_clients.saturating_sub(load.listeners)));
+    let free_bytes_per_s =
+        Limit::of(member, load).bytes_per_s().map(|limit| limit.saturating_sub(used_bytes_per_s(load)));
+    let by_bandwidth = free_bytes_per_s.map(|free| free / listener_bytes_per_s);
+    let bound = |filter: &Filter| match filter {
+        Filter::ListenersAvailable => by_clients.filter(|free| *free == 0),
+        Filter::BandwidthAvailable => by_bandwidth.filter(|free| *free == 0),
+        Filter::ListenersScore => by_clients,
+        Filter::BandwidthScore => by_bandwidth,
+    };
+    policy.filters.iter().filter_map(bound).min()
+}
+
+/// The weights of these nodes for listeners of a bit rate, which is 0 if it is unknown. A node without limits weighs as much as the
+/// largest with one. If all are full, they weigh the same: a full node can still redirect a listener, or tell it to retry.
+pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<Weighted> {
+    const UNLIMITED: u64 = u64::MAX;
+    let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
+    let weighted = |node: &NodeId| {
+        let load = view.loads.get(node).map_or(&unreported, |heard| &heard.load);
+        let free = free_capacity(policy, view.catalog.members.get(node)?, load, each);
+        Some(Weighted { node: *node, weight: free.unwrap_or(UNLIMITED) })
+    };
+    let mut nodes: Vec<_> = nodes.iter().filter_map(weighted).collect();
+    let are_all_full = nodes.iter().all(|it| it.weight == 0);
+    let largest = nodes.iter().map(|it| it.weight).filter(|weight| *weight != UNLIMITED).fold(1, u64::max);
+    nodes.iter_mut().filter(|it| are_all_full || it.weight == UNLIMITED).for_each(|it| it.weight = largest);
+    nodes
+}
+
+/// Removes one node, chosen with a probability in proportion to its weight.
+pub fn draw(from: &mut Vec<Weighted>, dice: &mut Dice) -> Option<NodeId> {
+    let mut point = dice.below(from.iter().map(|it| it.weight).sum());
+    let at = from.iter().position(|it| {
+        let is_hit = point < it.weight;
+        point = point.saturating_sub(it.weight);
+        is_hit
+    });
+    (!from.is_empty()).then(|| from.swap_remove(at.unwrap_or(0)).node)
+}
+
+/// These nodes in the order that the policy gives, without those that it excludes.
+fn ranked(
+    view: &ClusterView,
+    policy: &LbPolicy,
+    nodes: &[NodeId],
+    bits_per_s: u64,
+    seed: u64,
+) -> impl Iterator<Item = NodeId> + use<> {
+    let (mut dice, mut nodes, policy) = (Dice::new(seed), weigh(view, policy, nodes, bits_per_s), policy.policy);
+    nodes.retain(|it| it.weight > 0);
+    // Nodes of one weight come in any order.
+    dice.shuffle(&mut nodes);
+    std::iter::from_fn(move || {
+        let among = match policy {
+            Policy::Weighted => return draw(&mut nodes, &mut dice),
+            Policy::Random => 1,
+            Policy::Least => 2,
+            Policy::Best => nodes.len(),
+        };
+        let (at, _) = nodes.iter().take(among).enumerate().min_by_key(|(_, it)| Reverse(it.weight))?;
+        Some(nodes.remove(at).node)
+    })
+}
+
+/// Whether a node's listeners wait for audio that the mount's origin has. A node without listeners fetches it when the first one comes.
+pub fn is_stalled(view: &ClusterView, mount: &MountName, node: NodeId) -> bool {
+    let log_at = |node| view.loads.get(&node)?.load.mounts.get(mount);
+    log_at(node).is_some_and(|log| !log.live && log.listeners > 0)
+        && view.catalog.origins.get(mount).and_then(|claim| log_at(claim.origin.node)).is_some_and(|log| log.live)
+}
+
+/// The best `n` nodes for a mount's listeners, in the order to try them. Nodes at which the mount has stalled come last.
+#[must_use]
+pub fn best_nodes(view: &ClusterView, policy: &LbPolicy, mount: &MountName, n: usize, seed: u64) -> Vec<NodeId> {
+    best_among(view, policy, mount, &usable(view, |member| !member.public.ips.is_empty()), n, seed)
+}
+
+fn best_among(
+    view: &ClusterView,
+    policy: &LbPolicy,
+    mount: &MountName,
+    nodes: &[NodeId],
+    n: usize,
+    seed: u64,
+) -> Vec<NodeId> {
+    let mut stalled = Vec::new();
+    let is_playing = |node: &NodeId| {
+        let is_stalled = is_stalled(view, mount, *node);
+        stalled.extend(is_stalled.then_some(*node));
+        !is_stalled
+    };
+    let ranked = ranked(view, policy, nodes, reported_bits_per_s(view, mount), seed);
+    let mut best: Vec<_> = ranked.filter(is_playing).take(n).collect();
+    best.extend(stalled);
+    best.truncate(n);
+    best
+}
+
+/// The node to which this one redirects a listener that it has only `room` for; `None` if no other node is better off.
+/// `is_reachable` says whether the listener can connect to a node.
+#[must_use]
+pub fn redirect_target(
+    view: &ClusterView,
+    mount: &MountName,
+    room: Room,
+    seed: u64,
+    is_reachable: impl Fn(&Member) -> bool,
+) -> Option<NodeId> {
+    let each = listener_bytes_per_s(reported_bits_per_s(view, mount));
+    let is_better_off = |member: &Member| {
+        let is_eligible = if room <= Room::Reserve {
+            fitness(view, member.id).is_ok() && !is_stalled(view, mount, member.id)
+        } else {
+            is_in_service(view, member.id)
+        };
+        is_eligible && view.loads.get(&member.id).is_some_and(|heard| has_room(member, &heard.load, each))
+    };
+    let is_other = |member: &Member| member.id != view.me && !member.public.ips.is_empty();
+    let nodes = usable(view, |member| is_other(member) && is_better_off(member) && is_reachable(member));
+    best_among(view, &view.settings.lb_policy, mount, &nodes, 1, seed).first().copied()
+}
+
+/// What speaks for and against a node where a mount's listeners are sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Explained {
+    /// The node.
+    pub node: NodeId,
+    /// Why it is not fit for new listeners.
+    pub unfit: Option<Unfit>,
+    /// Whether it takes in the mount's frames.
+    pub has_log: bool,
+    /// Its weight, in per cent of the largest.
+    pub score_percent: u64,
+    /// How many of a hundred listeners are sent there first.
+    pub share_percent: u32,
+}
+
+/// Explains where a mount's listeners are sent now: by asking a thousand times.
+#[must_use]
+pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<Explained> {
+    const TIMES: u32 = 1_000;
+    let mut firsts = BTreeMap::new();
+    let chosen = (0..TIMES).filter_map(|seed| best_nodes(view, policy, mount, 1, seed.into()).first().copied());
+    chosen.for_each(|node| *firsts.entry(node).or_insert(0) += 1);
+    let members: Vec<_> = view.catalog.members.keys().copied().collect();
+    let weights = weigh(view, policy, &members, reported_bits_per_s(view, mount));
+    let largest = weights.iter().map(|it| it.weight).fold(1, u64::max);
+    let explained = weights.into_iter().map(|Weighted { node, weight }| Explained {
+        node,
+        unfit: fitness(view, node).err(),
+        has_log: view.loads.get(&node).and_then(|heard| heard.load.mounts.get(mount)).is_some_and(|log| log.live),
+        score_percent: weight * 100 / largest,
+        share_percent: firsts.get(&node).map_or(0, |count| (count * 100 + TIMES / 2) / TIMES),
+    });
+    explained.collect()
+}
+
+/// The URL at which a node serves a mount: by its name in the domain where it has one, else by its first address
+/// (IPv4 first). `None` where it has neither.
+#[must_use]
+pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<String> {
+    url_at(member, domain, member.public.http_port, mount)
+}
+
+/// [`listen_url`] without the path.
+#[must_use]
+pub fn base_url(member: &Member, domain: &str) -> Option<String> {
+    base_url_at(member, domain, member.public.http_port)
+}
+
+/// As [`listen_url`], at any port.
+pub fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
+    Some(base_url_at(member, domain, port)? + &url_path(mount))
+}
+
+fn base_url_at(member: &Member, domain: &str, port: u16) -> Option<String> {
+    let ips = || member.public.ips.iter();
+    let host = node_host(member, domain).or_else(|| {
+        let ip = ips().find(|ip| ip.is_ipv4()).or_else(|| ips().next())?;
+        Some(if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() })
+    })?;
+    let port = match port {
+        0 | 80 => String::new(),
+        port => format!(":{port}"),
+    };
+    Some(["http://", &host, &port].concat())
+}
+
+#[cfg(test)]
+mod tests;

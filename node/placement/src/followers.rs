@@ -1,0 +1,248 @@
+//! Which nodes hold which mount's log, and whom they copy it from.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use crate::fitness::is_prompt;
+use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
+
+use crate::{
+    ClusterView,
+    fitness::{Unfit, fitness, is_alive},
+    seeded_hash::{hash, mix},
+};
+
+/// At least so many nodes besides the origin hold a live mount's log.
+pub const FOLLOWERS: usize = 2;
+
+/// The living nodes as mounts are spread over them: what is the same for every mount is found out once.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Spread(Vec<Place>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Place {
+    node: NodeId,
+    mixed: u64,
+    unfit: bool,
+}
+
+impl Spread {
+    /// As a view has them.
+    #[must_use]
+    pub fn of(view: &ClusterView) -> Self {
+        let living = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id));
+        Self(living.map(|node| Place { node, mixed: mix(node), unfit: fitness(view, node).is_err() }).collect())
+    }
+
+    /// As it will be once this node is ready. A node copies these logs while it catches up.
+    #[must_use]
+    pub fn once_ready(view: &ClusterView) -> Self {
+        let mut spread = Self::of(view);
+        if fitness(view, view.me) == Err(Unfit::NotReady) {
+            spread.0.iter_mut().filter(|place| place.node == view.me).for_each(|place| place.unfit = false);
+        }
+        spread
+    }
+
+    /// The nodes that must hold the mount's log besides `origin`, whoever listens: highest random weight (Thaler and
+    /// Ravishankar 1998), so that a node's coming or going moves few logs. Fit nodes first, then others that live.
+    #[must_use]
+    pub fn followers(&self, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
+        let seed = hash(mount.as_str());
+        let mut best = Vec::with_capacity(FOLLOWERS + 1);
+        for place in self.0.iter().filter(|place| place.node != origin) {
+            let rank = (place.unfit, Reverse(mix(seed ^ place.mixed)), place.node);
+            let at = best.partition_point(|better| *better < rank);
+            if at < FOLLOWERS {
+                best.insert(at, rank);
+                best.truncate(FOLLOWERS);
+            }
+        }
+        best.into_iter().map(|(.., node)| node).collect()
+    }
+}
+
+/// The mounts whose logs a node copies. What it hangs on is remembered, since most views differ in other things.
+#[derive(Clone, Debug, Default)]
+pub struct Followed {
+    me: NodeId,
+    spread: Spread,
+    origins: SharedMap<MountName, Claim>,
+    mounts: BTreeSet<MountName>,
+}
+
+impl Followed {
+    /// Takes in what is new.
+    pub fn update(&mut self, view: &ClusterView) {
+        let spread = Spread::once_ready(view);
+        if spread == self.spread && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
+            return;
+        }
+        let is_ours = |(mount, claim): &(&MountName, &Claim)| {
+            let origin = claim.origin.node;
+            origin != view.me && spread.followers(mount, origin).contains(&view.me)
+        };
+        let mounts = view.catalog.origins.iter().filter(is_ours).map(|(mount, _)| mount.clone()).collect();
+        *self = Self { me: view.me, spread, origins: view.catalog.origins.clone(), mounts };
+    }
+
+    /// Whether this node copies a mount's log though nobody may hear it here.
+    #[must_use]
+    pub fn follows(&self, mount: &MountName) -> bool {
+        self.mounts.contains(mount)
+    }
+
+    /// The mounts whose logs this node must copy from others: live mounts that it follows, and all that somebody hears here.
+    /// Mounts that it is the origin of itself are not among them. A log that is no longer desired may still be kept for the
+    /// mount's hold time.
+    #[must_use]
+    pub fn desired_logs(&self, view: &ClusterView, heard_here: &BTreeSet<MountName>) -> BTreeSet<MountName> {
+        let is_mine = |mount: &MountName| view.catalog.origins.get(mount).is_some_and(|c| c.origin.node == view.me);
+        let heard = heard_here.iter().filter(|mount| !is_mine(mount));
+        self.mounts.iter().chain(heard).filter(|mount| view.catalog.mounts.contains_key(*mount)).cloned().collect()
+    }
+}
+
+/// The nodes to subscribe to the mount at, best first: the origin if it lives, then whoever has most of the log, then
+/// (in the same order) nodes that were not heard lately. Never `me`.
+#[must_use]
+pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeId> {
+    let origin = view.catalog.origins.get(mount).map(|claim| claim.origin.node);
+    let mut found: BTreeMap<NodeId, (u64, u64)> = view
+        .loads
+        .iter()
+        .filter_map(|(id, heard)| heard.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
+        .collect();
+    if let Some(origin) = origin {
+        // It may have claimed the mount after its last report.
+        found.entry(origin).or_insert((0, 0));
+    }
+    let mut nodes: Vec<(NodeId, (u64, u64))> =
+        found.into_iter().filter(|(id, _)| *id != me && view.catalog.members.contains_key(id)).collect();
+    nodes.sort_by_key(|(id, log)| {
+        let alive = is_alive(view, *id);
+        (!alive, !(alive && Some(*id) == origin), Reverse(*log), mix(mix(*id) ^ me))
+    });
+    nodes.into_iter().map(|(id, _)| id).collect()
+}
+
+/// Whether the other nodes have a mount's log up to this (epoch, sequence). Then its segment outlives this node, and a player whose
+/// next request comes to another is not kept waiting. Once it `is_overdue`, one other node is enough: a slow one holds up nobody.
+#[must_use]
+pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
+    let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
+    let logs = others.filter_map(|(id, heard)| heard.load.mounts.get(mount).map(|log| (*id, log)));
+    let (mut is_had, mut is_copied, mut is_awaited) = (false, false, false);
+    for (node, log) in logs {
+        let has = (log.epoch, log.seq) >= upto;
+        is_had |= has;
+        is_copied |= log.live;
+        is_awaited |= !has && log.live && is_prompt(view, node);
+    }
+    (is_had || !is_copied) && (is_overdue || !is_awaited)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::{Example, name};
+
+    fn followers(view: &ClusterView, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
+        Spread::of(view).followers(mount, origin)
+    }
+
+    fn desired_logs(view: &ClusterView, me: NodeId, heard_here: &BTreeSet<MountName>) -> BTreeSet<MountName> {
+        let (view, mut followed) = (ClusterView { me, ..view.clone() }, Followed::default());
+        followed.update(&view);
+        followed.desired_logs(&view, heard_here)
+    }
+
+    #[test]
+    fn two_followers_spread_and_stable() {
+        let it = Example::nodes(10);
+        let mut shares = BTreeMap::new();
+        for n in 0..1000 {
+            let mount = name(&format!("/m{n}"));
+            let found = followers(&it.view, &mount, 1);
+            assert_eq!(found.len(), FOLLOWERS);
+            assert!(found[0] != found[1] && !found.contains(&1));
+            found.iter().for_each(|id| *shares.entry(*id).or_insert(0) += 1);
+            // A node that is not among them can go without moving any.
+            let mut smaller = Example::nodes(10);
+            let gone = (2..=10).find(|id| !found.contains(id)).unwrap();
+            smaller.heard(gone).age_ms = 60_000;
+            assert_eq!(followers(&smaller.view, &mount, 1), found);
+        }
+        assert_eq!(shares.len(), 9);
+        assert!(shares.values().all(|n| (150..300).contains(n)), "{shares:?}");
+    }
+
+    #[test]
+    fn unfit_nodes_follow_only_if_they_must() {
+        let mut it = Example::nodes(4);
+        it.member(2).drained = true;
+        let mut found = followers(&it.view, &name("/a"), 1);
+        found.sort_unstable();
+        assert_eq!(found, [3, 4]);
+        it.heard(3).age_ms = 60_000;
+        assert_eq!(followers(&it.view, &name("/a"), 1), [4, 2]);
+        assert!(followers(&Example::nodes(1).view, &name("/a"), 1).is_empty());
+    }
+
+    #[test]
+    fn desire() {
+        let mut it = Example::nodes(5);
+        it.on_air("/a", 1, 7, 10, &[1]);
+        it.mount("/silent");
+        let follows: Vec<_> = (1..=5).filter(|id| !desired_logs(&it.view, *id, &BTreeSet::new()).is_empty()).collect();
+        let mut expected = followers(&it.view, &name("/a"), 1);
+        expected.sort_unstable();
+        assert_eq!(follows, expected);
+        let listeners: BTreeSet<_> = [name("/a"), name("/silent"), name("/gone")].into();
+        assert!(desired_logs(&it.view, 1, &listeners).iter().map(MountName::as_str).eq(["/silent"]));
+        for id in 2..=5 {
+            assert!(desired_logs(&it.view, id, &listeners).iter().map(MountName::as_str).eq(["/a", "/silent"]));
+        }
+    }
+
+    #[test]
+    fn what_is_remembered_is_what_would_be_found_out_anew() {
+        let mut it = Example::nodes(6);
+        it.view.me = 4;
+        (0..40).for_each(|n| it.on_air(&format!("/m{n}"), 1 + n % 3, n, 1, &[1]));
+        let mut followed = Followed::default();
+        let mut check = |view: &ClusterView| {
+            followed.update(view);
+            let nobody = BTreeSet::new();
+            assert_eq!(followed.desired_logs(view, &nobody), desired_logs(view, 4, &nobody));
+            followed.mounts.clone()
+        };
+        let at_first = check(&it.view);
+        it.load(5).listeners = 7;
+        assert_eq!(check(&it.view), at_first);
+        it.heard(5).age_ms = 60_000;
+        let without_one = check(&it.view);
+        assert!(without_one.len() > at_first.len() && at_first.is_subset(&without_one));
+        it.on_air("/m0", 4, 99, 1, &[4]);
+        it.member(6).drained = true;
+        assert_ne!(check(&it.view), without_one);
+    }
+
+    #[test]
+    fn the_order_of_upstreams() {
+        let mut it = Example::nodes(5);
+        it.on_air("/a", 1, 7, 10, &[1]);
+        it.log("/a", 2, 7, 12);
+        it.log("/a", 3, 6, 99);
+        it.log("/a", 4, 7, 11);
+        assert_eq!(upstreams(&it.view, &name("/a"), 5), [1, 2, 4, 3]);
+        assert_eq!(upstreams(&it.view, &name("/a"), 2), [1, 4, 3]);
+        it.heard(1).age_ms = 3_000;
+        assert_eq!(upstreams(&it.view, &name("/a"), 5), [2, 4, 3, 1]);
+        it.view.loads.clear();
+        assert_eq!(upstreams(&it.view, &name("/a"), 5), [1]);
+        assert!(upstreams(&it.view, &name("/b"), 5).is_empty());
+    }
+}

@@ -1,0 +1,346 @@
+//! How the cluster is, in one word and in sentences.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::NodeId;
+use autoradio_text::redact;
+use serde::Serialize;
+
+use crate::{
+    ClusterView, clocks,
+    fitness::{Unfit, fitness, is_alive},
+    host::node_host,
+    isolation,
+    label::{members_by_name, node_label, node_labels},
+    link,
+    membership::{Survival, survives},
+    reach, transcode,
+};
+
+/// A node that has run for less has not heard all others yet: each reports once a second, as soon as it is found again.
+const JUST_STARTED_S: u64 = 10;
+
+/// [`crate::Load::dns`] of a node that answers.
+pub const DNS_SERVING: &str = "serving";
+/// That of one that knows of no domain.
+pub const DNS_IDLE: &str = "idle";
+/// That of one that was told not to.
+pub const DNS_OFF: &str = "off";
+
+/// The word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HealthWord {
+    /// Nothing to do.
+    Healthy,
+    /// All is served, but something is to be done.
+    Degraded,
+    /// No majority: audio goes on, configuration changes are rejected.
+    Unavailable,
+}
+
+impl std::fmt::Display for HealthWord {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Healthy => "healthy",
+            Self::Degraded => "degraded",
+            Self::Unavailable => "unavailable",
+        })
+    }
+}
+
+/// How the cluster is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Health {
+    /// In a word.
+    pub word: HealthWord,
+    /// What is wrong and what to do, the gravest first; one sentence or two each.
+    pub problems: Vec<String>,
+    /// What it can bear.
+    pub survival: Survival,
+}
+
+/// Judges a view.
+#[must_use]
+pub fn health(view: &ClusterView) -> Health {
+    let reachable: BTreeSet<NodeId> = view.voters.iter().copied().filter(|id| reach::counts(view, *id)).collect();
+    let by_set = view.voters_by_set().map(|voters| survives(voters, &reachable));
+    let survival = by_set.min_by_key(|survival| survival.can_lose).unwrap_or_else(|| survives(&[], &reachable));
+    let mut problems = Vec::new();
+    let closed = reach::closed(view);
+    if !view.quorum && reachable.len() >= survival.quorum {
+        problems.push(format!(
+            "No leader: {} of {} voters are in reach, and choose one. Streams go on, changes wait for it.",
+            reachable.len(),
+            view.voters.len()
+        ));
+    } else if !view.quorum {
+        // Where it is this node that nobody reaches, there is nothing else to start or to mend.
+        let is_shut = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
+        let advice = if is_shut { "" } else { " Start the missing nodes or fix the network between them." };
+        problems.push(format!(
+            "No majority: {} of {} voters in reach, {} needed. {}{advice}",
+            reachable.len(),
+            view.voters.len(),
+            survival.quorum,
+            without_majority(view)
+        ));
+    }
+    problems.extend(unfinished_change(view));
+    problems.extend(closed.iter().map(|closed| reach::sentence(view, closed)));
+    for id in members_by_name(view) {
+        node_problems(view, *id, &mut problems);
+    }
+    problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
+    problems.extend(transcode::problems(view));
+    let word = match (view.quorum, problems.is_empty()) {
+        (false, _) => HealthWord::Unavailable,
+        (true, true) => HealthWord::Healthy,
+        (true, false) => HealthWord::Degraded,
+    };
+    // After the word: an encoder that is set up wrongly is no fault of the cluster's.
+    let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
+    problems.extend(view.catalog.mounts.keys().filter_map(refused));
+    // They repeat errors of other programs and servers.
+    let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
+    Health { word, problems, survival }
+}
+
+/// A sentence on what works, and what does not, while there is no majority (invariant 5).
+#[must_use]
+pub fn without_majority(view: &ClusterView) -> String {
+    let audio = if view.loads.get(&view.me).is_some_and(|own| own.load.claims_need_majority) {
+        "Running streams go on, but no source or fallback can start until every node is upgraded"
+    } else if view.settings.sources_need_majority {
+        "Streams and fallbacks go on, but new sources are rejected (sources-need-majority)"
+    } else {
+        "Streams, sources and fallbacks go on"
+    };
+    let needed = match (view.voters.len(), view.catalog.members.len()) {
+        (2, 2) => "both nodes",
+        (2, _) => "both voters",
+        _ => "a majority",
+    };
+    format!("{audio}; configuration changes need {needed}.")
+}
+
+/// Voters are changed in two steps, between which both the old and the new ones are needed.
+fn unfinished_change(view: &ClusterView) -> Option<String> {
+    let sets: Vec<String> = view.voter_sets.iter().map(|voters| node_labels(view, voters)).collect();
+    (sets.len() > 1).then(|| {
+        format!(
+            "A change of voters is not finished: until it is, changes need a majority of {}. The leader finishes it by \
+             itself, as soon as these answer.",
+            sets.join(", and one of ")
+        )
+    })
+}
+
+fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
+    let who = node_label(view, id);
+    match fitness(view, id) {
+        // It lives: the port in between is what is to be mended, and named.
+        Err(Unfit::Silent(_)) if reach::is_up(view, id) => {}
+        Err(Unfit::Silent(Some(age_ms))) => problems.push(format!(
+            "{who} was not heard for {} s. Start autoradio-node there, or remove it if it is gone for good.",
+            age_ms / 1000
+        )),
+        // Nobody is to remove a node because this one was started a second before it.
+        Err(Unfit::Silent(None)) if has_just_started(view) => {
+            problems.push(format!("{who} was not heard yet: {} has just started.", node_label(view, view.me)));
+        }
+        Err(Unfit::Silent(None)) => problems.push(format!(
+            "{who} is a member, but this node has not heard it since it started. Start autoradio-node there, or remove it."
+        )),
+        Err(Unfit::NotReady) => problems.push(format!("{who} is not ready: it is starting, catching up or stopping.")),
+        Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) => problems.push(format!(
+            "{who} gets no new listeners: {reason}. Raise the limit there or add a node."
+        )),
+        Err(reason @ Unfit::BehindNat) => problems.push(format!(
+            "{who} gets no listeners: {reason}. Give it the one that they reach it by: --public-ip."
+        )),
+        Err(Unfit::Starved) => problems.extend(view.loads.get(&id).map(|heard| {
+            let reason = isolation::reason(&heard.load.starved);
+            format!("{who} cannot serve some mounts: {reason}. It still serves the others, and recovers by itself.")
+        })),
+        Err(Unfit::Drained | Unfit::Unknown) | Ok(()) => {}
+    }
+    let Some(heard) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
+    if heard.load.disk_full {
+        problems.push(format!(
+            "{who}'s disk is full: it takes no changes until there is room below its data folder; its streams go on."
+        ));
+    }
+    if !heard.load.complaint.is_empty() {
+        problems.push(format!("{who}: {}.", heard.load.complaint));
+    }
+    problems.extend(heard.load.https.problems.iter().map(|problem| format!("{who}: {problem}.")));
+    if let Some(off) = clocks::complaint(view, id) {
+        problems.push(format!("{who}'s clock is {off}. Set it, and let it be kept right: timedatectl set-ntp true."));
+    }
+    problems.extend(dns_problem(view, id, &heard.load.dns).map(|problem| format!("{who} {problem}")));
+    problems.extend(heard.load.mount_problems.iter().map(|problem| format!("{who}: {problem}.")));
+    let icecast = heard.load.icecast.as_str();
+    if !matches!(icecast, "" | "off" | "running") {
+        problems.push(format!("Icecast on {who} is not running: {icecast}. The node's own port serves all the same."));
+    }
+}
+
+fn has_just_started(view: &ClusterView) -> bool {
+    view.loads.get(&view.me).is_none_or(|own| own.load.uptime_s < JUST_STARTED_S)
+}
+
+/// Why a node does not answer DNS although there is a domain, and what to do.
+fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
+    let domain = view.settings.domain()?;
+    let host = || view.catalog.members.get(&id).and_then(|member| node_host(member, domain));
+    match state {
+        // One that has just heard of the domain is about to; an earlier version does not tell.
+        "" | DNS_SERVING | DNS_IDLE => None,
+        // That is fine where resolvers do not come.
+        DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
+        DNS_OFF => Some(format!(
+            "is a name server of {domain}, and is told to answer no DNS: leave --dns-listen out there, or name others by \
+             radioctl cluster set nameservers."
+        )),
+        reason => Some(format!("does not answer DNS for {domain}: {reason}.")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::{example::Example, settings::ClusterSettings};
+
+    #[test]
+    fn all_well() {
+        let mut it = Example::nodes(3);
+        it.on_air("/a", 1, 7, 9, &[1, 2, 3]);
+        it.member(3).drained = true;
+        let found = health(&it.view);
+        assert_eq!((found.word, found.problems.len()), (HealthWord::Healthy, 0), "{:?}", found.problems);
+        assert_eq!((found.survival.quorum, found.survival.can_lose), (2, 1));
+    }
+
+    #[test]
+    fn each_problem() {
+        let mut it = Example::nodes(5);
+        it.on_air("/a", 1, 7, 9, &[1, 3]);
+        it.heard(2).age_ms = 38_000;
+        it.view.loads.remove(&5);
+        it.load(3).icecast = "crashed, again in 8 s".into();
+        it.load(4).ready = false;
+        it.member(1).public.max_clients = 10;
+        it.load(1).listeners = 10;
+        it.load(1).disk_full = true;
+        it.load(1).complaint = "it may open 1024 files".into();
+        let found = health(&it.view);
+        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0));
+        insta::assert_snapshot!(found.problems.join("\n"), @r##"
+        host1 gets no new listeners: it has as many listeners as --max-clients allows. Raise the limit there or add a node.
+        host1's disk is full: it takes no changes until there is room below its data folder; its streams go on.
+        host1: it may open 1024 files.
+        host2 was not heard for 38 s. Start autoradio-node there, or remove it if it is gone for good.
+        Icecast on host3 is not running: crashed, again in 8 s. The node's own port serves all the same.
+        host4 is not ready: it is starting, catching up or stopping.
+        host5 is a member, but this node has not heard it since it started. Start autoradio-node there, or remove it.
+        host4 has no current copy of /a from host1. A new copy takes seconds; if this lasts, check the bandwidth and CPU load of both nodes.
+        "##);
+    }
+
+    #[test]
+    fn an_isolated_node_names_the_only_mounts_that_it_cannot_serve() {
+        let mut it = Example::nodes(2);
+        it.load(1).starved = vec![crate::example::name("/a")];
+        let expected = "host1 cannot serve some mounts: it has no majority, and no audio for /a. It still serves the others, \
+                        and recovers by itself.";
+        assert_eq!(health(&it.view).problems, [expected]);
+    }
+
+    /// After a reboot of all, the first that was asked advised to remove the others.
+    #[test]
+    fn who_has_just_started_takes_nobody_for_gone() {
+        let mut it = Example::nodes(3);
+        it.view.loads.remove(&3);
+        it.load(1).uptime_s = 1;
+        assert_eq!(health(&it.view).problems, ["host3 was not heard yet: host1 has just started."]);
+        it.load(1).uptime_s = JUST_STARTED_S;
+        assert!(health(&it.view).problems[0].ends_with("Start autoradio-node there, or remove it."));
+    }
+
+    /// A leader died between the two steps, and the status said that three voters could lose one.
+    #[test]
+    fn a_change_of_voters_that_was_left_unfinished_is_said() {
+        let mut it = Example::nodes(4);
+        it.view.voters = vec![1, 2, 3, 4];
+        it.view.voter_sets = vec![vec![1, 2, 3], vec![1, 4]];
+        let found = health(&it.view);
+        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0));
+        assert_eq!(
+            found.problems,
+            [
+                "A change of voters is not finished: until it is, changes need a majority of host1, host2 and host3, and one of \
+              host1 and host4. The leader finishes it by itself, as soon as these answer."
+            ]
+        );
+        it.view.voter_sets.truncate(1);
+        assert_eq!(health(&it.view).word, HealthWord::Healthy);
+    }
+
+    #[test]
+    fn a_node_that_does_not_answer_dns_is_named_where_there_is_a_domain() {
+        let mut it = Example::nodes(5);
+        it.load(1).dns = "cannot listen on 192.0.2.1:53: in use".into();
+        it.load(2).dns = DNS_OFF.into();
+        it.load(3).dns = DNS_SERVING.into();
+        it.load(5).dns = DNS_OFF.into();
+        assert_eq!(health(&it.view).word, HealthWord::Healthy, "there is no domain");
+        it.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
+        insta::assert_snapshot!(health(&it.view).problems.join("\n"), @r"
+        host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
+        host2 is a name server of radio.test, and is told to answer no DNS: leave --dns-listen out there, or name others by radioctl cluster set nameservers.
+        ");
+    }
+
+    /// “2 of 3 voters in reach, 2 needed. Start the missing nodes”: during each election.
+    #[test]
+    fn an_election_is_no_missing_majority() {
+        let mut it = Example::nodes(3);
+        (it.view.quorum, it.view.leader) = (false, None);
+        let found = health(&it.view);
+        assert_eq!(found.word, HealthWord::Unavailable);
+        let said = "No leader: 3 of 3 voters are in reach, and choose one. Streams go on, changes wait for it.";
+        assert_eq!(found.problems, [said]);
+    }
+
+    #[test]
+    fn no_majority() {
+        let mut it = Example::nodes(3);
+        it.view.quorum = false;
+        it.heard(2).age_ms = 9_000;
+        it.heard(3).age_ms = 9_000;
+        it.member(3).name.clear();
+        let found = health(&it.view);
+        assert_eq!(found.word, HealthWord::Unavailable);
+        insta::assert_snapshot!(found.problems.join("\n"), @r##"
+        No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
+        host2 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
+        3 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
+        "##);
+    }
+
+    #[test]
+    fn two_nodes_are_told_what_needs_both() {
+        let mut it = Example::nodes(2);
+        assert_eq!(
+            without_majority(&it.view),
+            "Streams, sources and fallbacks go on; configuration changes need both nodes."
+        );
+        Arc::make_mut(&mut it.view.settings).sources_need_majority = true;
+        assert!(without_majority(&it.view).contains("new sources are rejected"));
+        it.load(1).claims_need_majority = true;
+        assert!(without_majority(&it.view).contains("until every node is upgraded"));
+    }
+}

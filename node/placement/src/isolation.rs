@@ -1,0 +1,159 @@
+//! Decides which mounts an isolated node cannot serve.
+//!
+//! A node without a majority cannot tell whether a mount has gone off air, or plays on where the node cannot reach it. If it has
+//! no audio for such a mount, the mount is *starved* there, and listeners are better off at another node (invariant 4).
+
+use std::time::Duration;
+
+use autoradio_machine::{Catalog, MountName, NodeId};
+
+use crate::{
+    ClusterView,
+    fitness::{fitness, is_alive},
+    senders::may_be_cut_off,
+};
+
+/// A node is isolated after this long without a leader on a LAN, where an election takes less than a second.
+pub const ISOLATED_AFTER: Duration = Duration::from_secs(3);
+/// Long enough for an encoder to reconnect or a fallback to start. Players' buffers are empty by then.
+pub const STARVED_AFTER: Duration = Duration::from_secs(6);
+/// A load report names at most this many starved mounts, because it goes to every node each second.
+pub const REPORTED_MAX: usize = 3;
+
+/// The state of a mount on this node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Local {
+    /// Whether a source, relay, transcoder or fallback feeds it here.
+    pub has_source: bool,
+    /// The time since its last frame; `None` if it has no frames here.
+    pub silent_for: Option<Duration>,
+    /// How long it has had listeners here without a break.
+    pub wanted_for: Duration,
+}
+
+/// Whether a mount is starved on an isolated node. `stored` has the claims that the majority stored before the node lost it.
+#[must_use]
+pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local: Local) -> bool {
+    let (Some(settings), Some(hold)) = (view.catalog.mounts.get(mount), crate::fallback::hold(view, mount)) else {
+        return false;
+    };
+    if local.has_source || local.silent_for.is_some_and(|silent| silent < STARVED_AFTER) {
+        return false;
+    }
+    // Such a mount is fetched only when a listener asks for it.
+    let is_available =
+        settings.relay.as_ref().is_some_and(|relay| relay.on_demand) || !nodes_with_audio(view, mount).is_empty();
+    if is_available && local.wanted_for < STARVED_AFTER {
+        return false;
+    }
+    let may_play_elsewhere = stored.origins.get(mount).is_some_and(|claim| {
+        let report = view.loads.get(&claim.origin.node).and_then(|heard| heard.load.claims.get(mount));
+        !is_alive(view, claim.origin.node) && report.is_none_or(|report| report.released < claim.epoch)
+    });
+    may_play_elsewhere || local.silent_for.is_some_and(|silent| silent < hold)
+}
+
+/// Whether this node has a starved mount, and a load balancer should remove it. One of two nodes stays while it plays any other
+/// mount: the other node has no majority either, and is most likely dead.
+#[must_use]
+pub fn fails_health_check(view: &ClusterView) -> bool {
+    let Some(own) = view.loads.get(&view.me).map(|own| &own.load) else { return false };
+    !own.starved.is_empty() && (may_be_cut_off(view) || !own.mounts.values().any(|log| log.live))
+}
+
+/// The other reachable nodes that receive a mount's audio, eligible ones first.
+#[must_use]
+pub fn nodes_with_audio(view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
+    let others = view.loads.iter().filter(|(id, heard)| **id != view.me && heard.load.ready && is_alive(view, **id));
+    let with_audio = others.filter(|(_, heard)| heard.load.mounts.get(mount).is_some_and(|log| log.live));
+    let mut nodes: Vec<NodeId> = with_audio.map(|(id, _)| *id).collect();
+    nodes.sort_by_key(|id| fitness(view, *id).is_err());
+    nodes
+}
+
+/// Why a node that reports these starved mounts gets no listeners.
+#[must_use]
+pub fn reason(starved: &[MountName]) -> String {
+    let names: Vec<&str> = starved.iter().map(MountName::as_str).collect();
+    let among = if names.len() >= REPORTED_MAX { "several mounts, among them " } else { "" };
+    format!("it has no majority, and no audio for {among}{}", names.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Relay;
+
+    use super::*;
+    use crate::{
+        example::{Example, name},
+        fitness::{Unfit, usable},
+    };
+
+    /// Node 1 has lost nodes 2 and 3. `/a` was on air at node 2.
+    fn cut_off() -> Example {
+        let mut it = Example::nodes(3);
+        it.on_air("/a", 2, 7, 9, &[2, 3]);
+        (it.heard(2).age_ms, it.heard(3).age_ms, it.view.quorum) = (9_000, 9_000, false);
+        it
+    }
+
+    fn silent(seconds: u64) -> Local {
+        Local { silent_for: Some(Duration::from_secs(seconds)), ..Local::default() }
+    }
+
+    fn starved(it: &Example, local: Local) -> bool {
+        is_starved(&it.view, &it.view.catalog, &name("/a"), local)
+    }
+
+    #[test]
+    fn survivor_of_two_nodes_is_healthy_while_it_plays_any_mount() {
+        let fails = |nodes, plays_another| {
+            let mut it = Example::nodes(nodes);
+            it.on_air("/b", 1, 7, 9, &[1]);
+            it.log("/b", 1, 7, 9).live = plays_another;
+            (it.load(1).starved, it.view.quorum) = (vec![name("/a")], false);
+            fails_health_check(&it.view)
+        };
+        assert_eq!([fails(2, true), fails(2, false), fails(3, true)], [false, true, true]);
+    }
+
+    #[test]
+    fn mount_of_an_unreachable_node_is_starved_whatever_its_hold() {
+        let mut it = cut_off();
+        for hold_ms in [0, 5_000, 3_600_000] {
+            it.mount("/a").hold_ms = Some(hold_ms);
+            let states =
+                [silent(5), silent(6), silent(9_999), Local::default(), Local { has_source: true, ..silent(9) }];
+            assert_eq!(states.map(|local| starved(&it, local)), [false, true, true, true, false]);
+        }
+    }
+
+    #[test]
+    fn unclaimed_mount_is_starved_only_during_its_hold() {
+        let mut it = cut_off();
+        it.view.catalog.origins.clear();
+        assert_eq!([Local::default(), silent(29), silent(30)].map(|local| starved(&it, local)), [false, true, false]);
+    }
+
+    #[test]
+    fn mount_that_can_be_fetched_is_starved_only_when_listeners_have_waited() {
+        let (mut on_demand, mut with_neighbour) = (cut_off(), cut_off());
+        on_demand.mount("/a").relay = Some(Relay { urls: Vec::new(), on_demand: true, allow_private: false });
+        with_neighbour.heard(3).age_ms = 0;
+        assert_eq!(nodes_with_audio(&with_neighbour.view, &name("/a")), [3]);
+        for it in [on_demand, with_neighbour] {
+            assert!(!starved(&it, silent(20)) && !starved(&it, Local::default()));
+            assert!(starved(&it, Local { wanted_for: STARVED_AFTER, ..silent(20) }));
+        }
+    }
+
+    #[test]
+    fn starved_node_is_avoided_unless_it_is_the_only_one() {
+        let mut it = cut_off();
+        assert_eq!(fitness(&it.view, 1), Ok(()));
+        it.load(1).starved = vec![name("/a")];
+        assert_eq!((fitness(&it.view, 1), usable(&it.view, |_| true)), (Err(Unfit::Starved), vec![1]));
+        it.heard(3).age_ms = 0;
+        assert_eq!(usable(&it.view, |_| true), [3]);
+    }
+}

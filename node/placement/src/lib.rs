@@ -1,0 +1,48 @@
+//! Decides which node does what, without IO: health, load balancing, replication trees and takeovers.
+//!
+//! Every decision is a function of a [`ClusterView`], which holds the configuration and each node's latest [`Load`].
+//! Read those two types first, then [`fitness`] and [`balance`].
+
+pub mod audio_budget;
+pub mod balance;
+pub mod bandwidth;
+pub mod claims;
+pub mod clocks;
+pub mod cluster_log;
+pub mod doctor;
+pub mod epoch;
+#[cfg(any(test, feature = "sample"))]
+pub mod example;
+pub mod fallback;
+pub mod fitness;
+#[cfg(feature = "sample")]
+pub mod fixture;
+pub mod followers;
+pub mod health;
+pub mod host;
+pub mod https;
+pub mod isolation;
+pub mod label;
+pub mod lag;
+pub mod leases;
+pub mod link;
+pub mod load_change;
+pub mod log_holders;
+pub mod membership;
+pub mod own_address;
+pub mod playing;
+pub mod reach;
+pub mod readiness;
+pub mod seeded_hash;
+pub mod senders;
+pub mod settings;
+pub mod status_line;
+pub mod tail_timeouts;
+pub mod takeover;
+pub mod task_assignment;
+pub mod transcode;
+pub mod tree;
+pub mod upstream;
+mod view;
+
+pub use view::{ClusterView, Heard, Load, MountLoad};

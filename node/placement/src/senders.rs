@@ -1,0 +1,103 @@
+//! Tells `radioctl send` which nodes to use, and when to leave one.
+
+use std::net::SocketAddr;
+
+use autoradio_icy::sender_messages::{ADDRESSES_MAX, Address};
+use autoradio_machine::{Member, MountName};
+use url::Url;
+
+use crate::{
+    ClusterView,
+    fitness::{fitness, is_prompt},
+};
+
+/// Whether this node has no majority while the other voters could have one. With two voters, neither can.
+#[must_use]
+pub fn may_be_cut_off(view: &ClusterView) -> bool {
+    let others = view.voters.iter().filter(|voter| **voter != view.me).count();
+    !view.quorum && others > view.voters.len() / 2
+}
+
+/// Whether a sender should look for a node with a majority. During an election a node has no majority either, but it still
+/// receives the reports of most voters, and they receive its frames.
+#[must_use]
+pub fn should_be_left(view: &ClusterView) -> bool {
+    let reached = view.voters.iter().filter(|voter| **voter == view.me || is_prompt(view, **voter)).count();
+    may_be_cut_off(view) && reached <= view.voters.len() / 2
+}
+
+/// Where nodes take sources, with TLS or without, best first for a sender of `mount`: healthy nodes, and among them those whose
+/// log has reached `recent` (an epoch and a sequence number), and then those that have a log. They have the least to fetch.
+#[must_use]
+pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
+    let mut members: Vec<_> = view.catalog.members.values().collect();
+    members.sort_by_cached_key(|member| {
+        let log = view.loads.get(&member.id).and_then(|heard| heard.load.mounts.get(mount)).filter(|log| log.live);
+        let lags = log.is_none_or(|log| Some((log.epoch, log.seq)) < recent);
+        (fitness(view, member.id).is_err(), lags, log.is_none())
+    });
+    let place = |member: &Member| {
+        if !is_secure {
+            return Some((member.name.clone(), member.public.http_port)).filter(|(_, port)| *port > 0);
+        }
+        let url = Url::parse(&view.loads.get(&member.id)?.load.https.url).ok()?;
+        Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
+    };
+    let places = members.into_iter().filter_map(|member| Some((&member.public.ips, place(member)?)));
+    let all = places.flat_map(|(ips, (host, port))| {
+        ips.iter().map(move |ip| Address { host: host.clone(), at: SocketAddr::new(*ip, port) })
+    });
+    all.take(ADDRESSES_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::{Example, name};
+
+    #[test]
+    fn survivor_of_two_nodes_is_not_cut_off() {
+        let is_cut_off = |nodes| may_be_cut_off(&ClusterView { quorum: false, ..Example::nodes(nodes).view });
+        assert_eq!([1, 2, 3, 5].map(is_cut_off), [false, false, true, true]);
+    }
+
+    #[test]
+    fn election_is_no_reason_to_leave_a_node() {
+        let mut it = Example::nodes(3);
+        it.view.quorum = false;
+        it.heard(2).age_ms = 60_000;
+        assert!(!should_be_left(&it.view));
+        it.heard(3).age_ms = 60_000;
+        assert!(should_be_left(&it.view));
+    }
+
+    #[test]
+    fn who_came_with_tls_is_told_only_of_nodes_that_have_it() {
+        let mut it = Example::nodes(3);
+        for id in 1..=3 {
+            let public = &mut it.member(id).public;
+            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
+        }
+        it.member(1).drained = true;
+        it.load(2).https.url = "https://two.radio.test".into();
+        let told: Vec<_> =
+            addresses(&it.view(), false, &name("/a"), None).iter().map(|node| node.at.to_string()).collect();
+        assert_eq!(told, ["192.0.2.2:80", "192.0.2.3:80", "192.0.2.1:80"]);
+        let two = Address { host: "two.radio.test".into(), at: "192.0.2.2:443".parse().unwrap() };
+        assert_eq!(addresses(&it.view(), true, &name("/a"), None), [two]);
+    }
+
+    #[test]
+    fn nodes_that_lag_or_have_no_log_come_last() {
+        let mut it = Example::nodes(4);
+        for id in 1..=4 {
+            let public = &mut it.member(id).public;
+            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
+        }
+        it.on_air("/a", 4, 7, 900, &[2, 3, 4]);
+        it.log("/a", 2, 7, 100);
+        let told = addresses(&it.view(), false, &name("/a"), Some((7, 800)));
+        let told: Vec<_> = told.iter().map(|node| node.at.ip().to_string()).collect();
+        assert_eq!(told, ["192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
+    }
+}

@@ -1,0 +1,50 @@
+//! What relays, fallbacks and transcoders need from the rest of the node.
+
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_runtime::{child::ProgramMode, supervisor::Lasting};
+use autoradio_stream::{logs::OnAir, problems::Problems};
+use tokio_util::task::TaskTracker;
+
+use crate::{Metrics, RenditionFormats, Transcoders};
+
+/// The settings of relays, fallbacks and transcoders.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The node's name.
+    pub name: String,
+    /// The node's data directory.
+    pub data_dir: PathBuf,
+    /// The addresses of the HTTP server.
+    pub http_listen: Vec<SocketAddr>,
+    /// Whether to run liquidsoap, and which program.
+    pub liquidsoap: ProgramMode,
+}
+
+/// The handles shared by relays, fallbacks and transcoders. Cheap to clone.
+#[derive(Clone)]
+pub struct Context {
+    /// The settings from the command line.
+    pub config: Arc<Config>,
+    /// The replicated state, and the handle that changes it.
+    pub raft: RaftHandle,
+    /// The current view of the cluster.
+    pub view: ViewHandle,
+    /// Connections to the other nodes.
+    pub peers: Peers,
+    /// This node's mount logs.
+    pub on_air: OnAir,
+    /// The transcoders that this node runs.
+    pub transcoders: Transcoders,
+    /// The formats of the files that fallbacks play.
+    pub rendition_formats: RenditionFormats,
+    /// The problems shown in `radioctl status`.
+    pub problems: Problems,
+    /// The metrics of this crate.
+    pub metrics: Arc<Metrics>,
+    /// Owns tasks that end by themselves.
+    pub tasks: TaskTracker,
+    /// Restarts tasks that must run for as long as the node does.
+    pub lasting: Lasting,
+}

@@ -1,0 +1,138 @@
+//! Selects the mounts whose fallback may have to start. An idle mount is not among them, so it costs no CPU. Pure.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::{Catalog, Claim, Fallback, FileName, Mount, MountName, SharedMap};
+use autoradio_placement::fallback::is_programme;
+use autoradio_stream::mount_index::{Dependents, Mounts, changes};
+
+/// An index of the mounts that have a fallback.
+#[derive(Default)]
+pub(super) struct Candidates {
+    mounts: Mounts,
+    by_fallback_mount: Dependents,
+    with_fallback: BTreeSet<MountName>,
+    /// The claims at the last poll, and the mounts that they put in use.
+    claims: SharedMap<MountName, Claim>,
+    by_claims: BTreeSet<MountName>,
+    with_files: BTreeSet<MountName>,
+    /// The part of `with_files` for which a file has been transcoded.
+    with_rendition: BTreeSet<MountName>,
+    /// The mounts that were in use at the last poll.
+    in_use: BTreeSet<MountName>,
+}
+
+impl Candidates {
+    /// The mounts to check now: those that have a claim, a log on this node (`logs`) or something to play, and those that were
+    /// edited. A mount is returned once more after it becomes idle or is deleted, so that the caller sees that happen.
+    pub(super) fn poll<'a>(
+        &mut self,
+        catalog: &'a Catalog,
+        logs: impl Iterator<Item = &'a MountName>,
+    ) -> BTreeSet<MountName> {
+        let mut due = std::mem::take(&mut self.in_use);
+        for change in changes(&self.mounts, &catalog.mounts) {
+            self.by_fallback_mount.update(&change, fallback_mounts);
+            if change.new.is_some_and(|mount| mount.files().next().is_some()) {
+                self.with_files.insert(change.name.clone());
+            } else {
+                self.with_files.remove(change.name);
+                self.with_rendition.remove(change.name);
+            }
+            if change.new.is_some_and(|mount| !mount.fallback.is_empty()) {
+                self.with_fallback.insert(change.name.clone());
+            } else {
+                self.with_fallback.remove(change.name);
+            }
+            due.insert(change.name.clone());
+        }
+        let has_fallback = |name: &&MountName| self.with_fallback.contains(*name);
+        if !self.mounts.ptr_eq(&catalog.mounts) || !self.claims.ptr_eq(&catalog.origins) {
+            (self.mounts, self.claims) = (catalog.mounts.clone(), catalog.origins.clone());
+            let with_programme = catalog.origins.iter().filter(|(_, claim)| is_programme(claim));
+            let dependents = with_programme.flat_map(|(name, _)| self.by_fallback_mount.of(name));
+            self.by_claims = catalog.origins.keys().filter(has_fallback).chain(dependents).cloned().collect();
+        }
+        let mut in_use = self.by_claims.clone();
+        in_use.extend(logs.filter(has_fallback).cloned());
+        in_use.extend(self.with_rendition.iter().cloned());
+        due.extend(in_use.iter().cloned());
+        self.in_use = in_use;
+        due
+    }
+
+    /// Looks up again which mounts have a transcoded file. Renditions are not in the catalog.
+    pub(super) fn find_renditions(&mut self, exists: impl Fn(&FileName, &MountName) -> bool) {
+        let has_one = |name: &&MountName| {
+            self.mounts.get(*name).is_some_and(|mount| mount.files().any(|file| exists(file, name)))
+        };
+        self.with_rendition = self.with_files.iter().filter(has_one).cloned().collect();
+    }
+
+    pub(super) fn has_rendition(&self, name: &MountName) -> bool {
+        self.with_rendition.contains(name)
+    }
+}
+
+fn fallback_mounts(mount: &Mount) -> impl Iterator<Item = &MountName> {
+    mount.fallback.iter().filter_map(|fallback| match fallback {
+        Fallback::Mount(other) => Some(other),
+        Fallback::File(_) | Fallback::Silence => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{iter::empty, sync::Arc};
+
+    use autoradio_machine::{Claim, FALLBACK_PRIORITY, Origin};
+
+    use super::*;
+    use autoradio_stream::mount_index::tests::name;
+
+    /// Each mount falls back to the next one, then to a file, then to silence.
+    fn chain(length: usize) -> (Catalog, Candidates) {
+        let mount = |n| {
+            let fallback = vec![Fallback::Mount(name(n + 1)), "file:a.mp3".parse().unwrap(), Fallback::Silence];
+            (name(n), Arc::new(Mount { fallback, ..Mount::default() }))
+        };
+        let catalog = Catalog { mounts: (0..length).map(mount).collect(), ..Catalog::default() };
+        let mut candidates = Candidates::default();
+        assert_eq!(candidates.poll(&catalog, empty()).len(), length, "a new mount is checked once");
+        (catalog, candidates)
+    }
+
+    fn claim(priority: i32) -> Claim {
+        Claim { epoch: 1, origin: Arc::new(Origin { priority, user_agent: "silence".into(), ..Origin::default() }) }
+    }
+
+    #[test]
+    fn idle_mounts_are_not_checked() {
+        let (mut catalog, mut candidates) = chain(10_000);
+        candidates.find_renditions(|_, _| false);
+        assert!(candidates.poll(&catalog, empty()).is_empty());
+        catalog.mounts.remove(&name(7));
+        assert_eq!(candidates.poll(&catalog, empty()), [name(7)].into());
+        assert!(candidates.poll(&catalog, empty()).is_empty());
+    }
+
+    #[test]
+    fn a_source_wakes_its_mount_and_those_that_fall_back_to_it() {
+        let (mut catalog, mut candidates) = chain(100);
+        catalog.origins.insert(name(50), claim(0));
+        assert_eq!(candidates.poll(&catalog, empty()), [name(49), name(50)].into());
+        catalog.origins.insert(name(49), claim(FALLBACK_PRIORITY));
+        assert_eq!(candidates.poll(&catalog, empty()), [name(49), name(50)].into(), "silence is not a programme");
+        catalog.origins.clear();
+        assert_eq!(candidates.poll(&catalog, empty()).len(), 2, "the end of a claim is seen");
+        assert!(candidates.poll(&catalog, empty()).is_empty());
+    }
+
+    #[test]
+    fn a_log_or_a_transcoded_file_wakes_a_mount() {
+        let (catalog, mut candidates) = chain(100);
+        candidates.find_renditions(|_, mount| *mount == name(3));
+        assert_eq!(candidates.poll(&catalog, [name(8)].iter()), [name(3), name(8)].into());
+        assert!(candidates.has_rendition(&name(3)) && !candidates.has_rendition(&name(8)));
+    }
+}

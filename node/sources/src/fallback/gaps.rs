@@ -1,0 +1,57 @@
+//! Fills a gap in a source's stream from the mount's fallbacks.
+
+use std::time::Duration;
+
+use autoradio_media::{
+    Cut, Silence,
+    playout::{TOLERANCE_US, duration},
+};
+use autoradio_placement::fallback::has_waiting_source;
+use autoradio_stream::{logs::LiveMount, origin::GapFiller};
+
+use super::feed::{Choice, Piece};
+use crate::Context;
+
+/// A shorter gap is filled with silence, which is less noticeable than a fragment of another programme.
+const PROGRAMME_MIN: Duration = Duration::from_secs(1);
+/// The time for copying a fallback's log to this node. The source's frames wait meanwhile.
+const COPY_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The [`GapFiller`] of the daemon.
+pub struct FallbackFiller(pub Context);
+
+#[async_trait::async_trait]
+impl GapFiller for FallbackFiller {
+    async fn fill(&self, live: &LiveMount, gap: Duration) -> Vec<Cut> {
+        let ctx = &self.0;
+        let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return Vec::new() };
+        if mount.fallback.is_empty() && !has_waiting_source(&ctx.view.now(), live.name()) {
+            return Vec::new();
+        }
+        let silence = silence(live, gap);
+        if gap < PROGRAMME_MIN && !silence.is_empty() {
+            return silence;
+        }
+        let Some(Choice { mut feed, is_compatible: true, .. }) = Choice::best(ctx, live, &mount, COPY_TIMEOUT).await
+        else {
+            return silence;
+        };
+        feed.seek(live, gap).await;
+        let (mut cuts, mut left) = (Vec::new(), gap);
+        while left >= duration(TOLERANCE_US / 2)
+            && let Some(pieces) = feed.take(left).filter(|pieces| pieces.iter().any(|piece| !piece.length().is_zero()))
+        {
+            left = left.saturating_sub(pieces.iter().map(Piece::length).sum());
+            cuts.extend(
+                pieces.into_iter().filter_map(|piece| if let Piece::Cut(cut) = piece { Some(cut) } else { None }),
+            );
+        }
+        // If the fallback had too little, the rest shows as a steady deficit and is filled later.
+        if cuts.is_empty() { silence } else { cuts }
+    }
+}
+
+/// Silence that follows the log; empty if its codec has none.
+pub(super) fn silence(live: &LiveMount, length: Duration) -> Vec<Cut> {
+    live.with_log(Silence::after).map(|mut silence| silence.next(length)).unwrap_or_default()
+}

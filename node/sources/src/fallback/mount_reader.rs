@@ -1,0 +1,125 @@
+//! Reads another mount's log as a fallback.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::MountName;
+use autoradio_media::{
+    Container, Cut, Format, Frame, FrameKind, MountLog, Position, Progress,
+    playout::{duration, micros},
+};
+use autoradio_placement::seeded_hash::mix;
+use autoradio_stream::{
+    logs::{Listening, LiveMount},
+    origin::Count,
+};
+use tokio::{sync::watch, time::timeout};
+
+use super::feed::Piece;
+use crate::Context;
+
+/// A mount that has had no frame for this long, besides the length of its last, is no longer a fallback.
+const IDLE_MAX: Duration = Duration::from_secs(2);
+/// The most that is read at once.
+const READ_BYTES: usize = 256 * 1024;
+
+/// A place in another mount's log.
+pub(super) struct MountReader {
+    live: Arc<LiveMount>,
+    /// Keeps the log copied to this node.
+    _listening: Listening,
+    appends: watch::Receiver<u64>,
+    /// The last frame that was read.
+    after: Option<Position>,
+    /// The headers to send first.
+    header: Option<Frame>,
+    content_type: String,
+}
+
+impl MountReader {
+    /// Waits until this node has the current log; the caller sets the timeout.
+    pub(super) async fn open(ctx: &Context, other: &MountName) -> Option<(Self, Format)> {
+        let catalog = ctx.raft.catalog();
+        let (listening, live) = (ctx.on_air.listen(other, &catalog).as_probe(), ctx.on_air.open(other, &catalog));
+        let mut appends = live.appends();
+        let describe = |log: &MountLog| {
+            Some((log.epoch_start(log.join_point(0)?.first.epoch)?.content_type.clone(), Format::of(log)?))
+        };
+        loop {
+            appends.mark_unchanged();
+            if live.live()
+                && !live.catching_up()
+                && let Some((content_type, format)) = live.with_log(describe)
+            {
+                let after = live.newest();
+                return Some((
+                    Self { live, _listening: listening, appends, after, header: None, content_type },
+                    format,
+                ));
+            }
+            appends.changed().await.ok()?;
+        }
+    }
+
+    pub(super) fn content_type(&self) -> &str {
+        &self.content_type
+    }
+
+    /// The id under which places in one epoch of this mount are recorded.
+    fn place_id(&self, epoch: u64) -> u64 {
+        mix(mix(self.live.created()) ^ epoch)
+    }
+
+    /// See [`super::feed::Feed::seek`].
+    pub(super) fn seek(&mut self, place: Option<Progress>, deficit: Duration) -> Duration {
+        // Both logs then have the same lead, and the other mount's jitter becomes this one's.
+        let wanted_us = (micros(deficit) + self.live.lead_us().unwrap_or(0)).max(0);
+        let found = self.live.with_log(|log| {
+            let is_place =
+                |at: Position| place.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.place_id(at.epoch));
+            let mut later = log.frames().skip_while(|frame| !is_place(frame.position)).skip(1);
+            let next = later.find(|frame| frame.kind == FrameKind::Join).map(|frame| frame.position);
+            let first = next.or_else(|| Some(log.join_point(wanted_us.unsigned_abs())?.first))?;
+            Some((first.before(), log.header_for(first), log.audio_us_after(first.before())))
+        });
+        let Some((after, header, available_us)) = found else { return deficit };
+        (self.after, self.header) = (Some(after), header);
+        duration(wanted_us - available_us)
+    }
+
+    /// Waits until there is a frame to read. `None` if the other mount has stalled.
+    pub(super) async fn wait_for_frames(&mut self) -> Option<()> {
+        loop {
+            self.appends.mark_unchanged();
+            if self.live.newest() > self.after {
+                return Some(());
+            }
+            let left = (IDLE_MAX + self.live.player_buffer(None).frame).checked_sub(self.live.silent_for()?)?;
+            timeout(left, self.appends.changed()).await.ok()?.ok()?;
+        }
+    }
+
+    /// See [`super::feed::Feed::take`]. The fallback ends where the other mount changes its container.
+    pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<Piece>> {
+        let frames = self.live.with_log(|log| {
+            let frames = log.after(self.after, READ_BYTES).ok()?;
+            let start = frames.last().and_then(|last| log.epoch_start(last.position.epoch));
+            start.is_none_or(|start| Container::same_stream(&start.content_type, &self.content_type)).then_some(frames)
+        })?;
+        let cut = |frame: Frame| Piece::Cut(Cut { kind: frame.kind, duration_us: frame.duration_us, data: frame.data });
+        let (mut pieces, mut length) = (Vec::from_iter(self.header.take().map(cut)), Duration::ZERO);
+        for frame in frames {
+            let Position { epoch, seq } = frame.position;
+            self.after = Some(frame.position);
+            length += Duration::from_micros(frame.duration_us.into());
+            pieces.push(Piece::Place(Count { sender: self.place_id(epoch), before: seq, after: seq + 1 }));
+            pieces.push(match frame.kind {
+                FrameKind::Title => Piece::Title(String::from_utf8_lossy(&frame.data).into_owned()),
+                _ => cut(frame),
+            });
+            if length >= wanted {
+                break;
+            }
+        }
+        Some(pieces)
+    }
+}

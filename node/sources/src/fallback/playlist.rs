@@ -1,0 +1,191 @@
+//! A mount's files, one after the other, again and again.
+
+use std::{collections::VecDeque, io, time::Duration};
+
+use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
+use autoradio_media::{Cut, Format, FrameKind, Parser, Progress};
+use autoradio_stream::origin::Count;
+use bytes::Bytes;
+use tokio::task::spawn_blocking;
+
+use super::{feed::Piece, renditions::ready};
+use crate::Context;
+
+/// What is parsed at once: a quarter of a second at 128 kbit/s.
+const STEP_BYTES: usize = 4_096;
+/// What is read from disk at once, and so what each playing mount holds in memory.
+const READ_BYTES: usize = 32 << 10;
+
+/// The part of a file that has not been played yet.
+struct Unplayed {
+    buffer: Bytes,
+    pieces: VecDeque<Value>,
+    /// How much of the first piece has been read.
+    offset: usize,
+}
+
+impl Unplayed {
+    fn new(pieces: Vec<Value>) -> Self {
+        Self { buffer: Bytes::new(), pieces: pieces.into(), offset: 0 }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.buffer.is_empty() && self.pieces.is_empty()
+    }
+
+    /// The next [`STEP_BYTES`] at most.
+    fn step(&mut self) -> io::Result<Bytes> {
+        if self.buffer.is_empty()
+            && let Some(piece) = self.pieces.front()
+        {
+            self.buffer = piece.read(self.offset..self.offset + READ_BYTES)?;
+            self.offset += self.buffer.len();
+            if self.offset == piece.len() {
+                self.pieces.pop_front();
+                self.offset = 0;
+            }
+        }
+        Ok(self.buffer.split_to(self.buffer.len().min(STEP_BYTES)))
+    }
+}
+
+/// One file that is being played.
+struct Track {
+    content: ContentId,
+    parser: Parser,
+    left: Unplayed,
+    /// Frames that are parsed, but not played yet.
+    parsed: VecDeque<Cut>,
+    /// How many frames have been played or skipped.
+    count: u64,
+    /// The headers to play first after a skip.
+    header: Option<Cut>,
+}
+
+impl Track {
+    fn new((made, pieces): (Rendition, Vec<Value>)) -> Self {
+        let (parser, left) = (Parser::new(&made.content_type), Unplayed::new(pieces));
+        Self { content: made.file.content, parser, left, parsed: VecDeque::new(), count: 0, header: None }
+    }
+
+    /// The next frame, without taking it; `None` at the end.
+    fn peek(&mut self) -> io::Result<Option<&Cut>> {
+        while self.parsed.is_empty() && !self.left.is_empty() {
+            self.parsed.extend(self.parser.push(&self.left.step()?));
+            if self.left.is_empty() {
+                self.parsed.extend(self.parser.finish());
+            }
+        }
+        Ok(self.parsed.front())
+    }
+
+    fn next(&mut self) -> io::Result<Option<Cut>> {
+        self.count += u64::from(self.peek()?.is_some());
+        Ok(self.parsed.pop_front())
+    }
+
+    /// Skips `count` frames, and then to a join point. This reads the file up to there.
+    fn skip(mut self, count: u64) -> io::Result<Self> {
+        while let Some(kind) = self.peek()?.map(|cut| cut.kind)
+            && (self.count < count || kind == FrameKind::Continue)
+        {
+            self.header = self.next()?.filter(|_| kind == FrameKind::Header).or(self.header);
+        }
+        Ok(self)
+    }
+}
+
+/// Plays the mount's files in turn. The list is read again at the end of each.
+pub(super) struct Playlist {
+    ctx: Context,
+    mount: MountName,
+    /// The format of all of them.
+    format: Format,
+    /// The index of the one that plays, among the mount's files.
+    at: usize,
+    track: Track,
+    title: Option<String>,
+}
+
+impl Playlist {
+    /// Begins with the file at this index, if it has been transcoded. Also returns its MIME type.
+    pub(super) fn open(ctx: &Context, mount: &MountName, at: usize, name: &FileName) -> Option<(String, Self)> {
+        let (made, pieces) = ready(ctx, mount, name, None)?;
+        let (format, content_type) = (ctx.rendition_formats.of(&made, &pieces)?, made.content_type.clone());
+        let (track, title) = (Track::new((made, pieces)), Some(name.title().to_owned()));
+        Some((content_type, Self { ctx: ctx.clone(), mount: mount.clone(), format, at, track, title }))
+    }
+
+    pub(super) fn format(&self) -> &Format {
+        &self.format
+    }
+
+    /// Continues at a place that a playlist of this mount has recorded, if `place` is one.
+    pub(super) async fn seek(&mut self, place: Option<Progress>) {
+        let Some(place) = place else { return };
+        let Some((at, title, track)) = self.in_turn().find(|(.., track)| track.content == place.sender) else { return };
+        match spawn_blocking(move || track.skip(place.next)).await.unwrap_or_else(|error| Err(error.into())) {
+            Ok(track) => (self.at, self.title, self.track) = (at, Some(title), track),
+            Err(error) => {
+                tracing::warn!(mount = %self.mount, %error, "cannot resume the fallback's file; starting it again")
+            }
+        }
+    }
+
+    /// The next frames: at least `least`, or up to the end of a file. `None` if there is no file any more, or it cannot be read.
+    pub(super) fn next(&mut self, least: Duration) -> Option<Vec<Piece>> {
+        // The store logs a failed read, and stops the node.
+        if self.track.peek().ok()?.is_none() {
+            let (at, title, track) = self.in_turn().next()?;
+            (self.at, self.title, self.track) = (at, Some(title), track);
+        }
+        let first = self.title.take().map(Piece::Title).into_iter().chain(self.track.header.take().map(Piece::Cut));
+        let (mut pieces, mut length) = (Vec::from_iter(first), Duration::ZERO);
+        while length < least
+            && let Some(cut) = self.track.next().ok()?
+        {
+            length += Duration::from_micros(cut.duration_us.into());
+            let Track { content: sender, count, .. } = self.track;
+            pieces.extend([Piece::Place(Count { sender, before: count - 1, after: count }), Piece::Cut(cut)]);
+        }
+        Some(pieces)
+    }
+
+    /// The files that are ready in this format, from the next one on, each with its index and title.
+    fn in_turn(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
+        let settings = self.ctx.raft.catalog().mounts.get(&self.mount).cloned();
+        let files: Vec<_> = settings.iter().flat_map(|mount| mount.files().cloned().enumerate()).collect();
+        let (ctx, mount, format, count) = (self.ctx.clone(), self.mount.clone(), self.format.clone(), files.len());
+        let open = move |(at, name): (usize, FileName)| {
+            Some((at, name.title().to_owned(), Track::new(ready(&ctx, &mount, &name, Some(&format))?)))
+        };
+        files.into_iter().cycle().skip(self.at + 1).take(count).filter_map(open)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipped_track_continues_with_the_next_frame() {
+        let frame = |number: u8| [&[0xff, 0xfb, 0x90, 0x44][..], &[number; 413]].concat();
+        let file = autoradio_machine::StoredFile { content: 1, bytes: 0 };
+        let made = Rendition { of: file, file, content_type: "audio/mpeg".into() };
+        let track = Track::new((made, vec![Value::Resident((1..=100).flat_map(frame).collect())]));
+        let mut track = track.skip(60).unwrap();
+        let rest: Vec<u8> = std::iter::from_fn(|| track.next().unwrap()).map(|cut| cut.data[4]).collect();
+        assert_eq!(rest, Vec::from_iter(61..=100));
+    }
+
+    #[test]
+    fn pieces_of_any_length_are_played_whole_and_in_order() {
+        let lengths = [READ_BYTES * 2, 0, 1, READ_BYTES + STEP_BYTES + 1];
+        let pieces = lengths.map(|length| Bytes::from_iter((0..=250).cycle().take(length)));
+        let (mut left, mut played) = (Unplayed::new(pieces.clone().map(Value::Resident).into()), Vec::new());
+        while !left.is_empty() {
+            played.extend_from_slice(&left.step().unwrap());
+        }
+        assert_eq!(played, pieces.concat());
+    }
+}

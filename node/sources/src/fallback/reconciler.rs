@@ -1,0 +1,138 @@
+//! Starts the fallback of each mount that has no source, when it is this node's turn.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
+use autoradio_placement::{ClusterView, fallback};
+use autoradio_stream::origin::Claims;
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, MissedTickBehavior, interval},
+};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{
+    candidates::Candidates,
+    stand_in::{Outage, stand_in},
+    vacancy::{Vacancy, VacancyClock},
+};
+use crate::Context;
+use crate::relay::rules as relay;
+
+/// How often the mounts that are in use are checked.
+const EVERY: Duration = Duration::from_millis(100);
+/// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
+const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
+/// The second node waits so much longer than the first, the third twice as much: one claim is enough.
+const APART: Duration = Duration::from_millis(400);
+
+/// A longer time between two polls means that this process was paused. Sources and peers then get as long to deliver their backlog.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The pause after a fallback has ended or could not begin, in which a source can take the slot.
+const RETRY_AFTER: Duration = Duration::from_millis(300);
+
+/// The state of one mount that has a fallback.
+#[derive(Default)]
+struct Watch {
+    clock: VacancyClock,
+    /// From the last fallback's claim, whichever node held it.
+    outage: Outage,
+    not_before: Duration,
+}
+
+/// A node that stands in for a source.
+struct StandIn {
+    task: JoinHandle<()>,
+    _stop: DropGuard,
+}
+
+#[derive(Default)]
+struct Reconciler {
+    candidates: Candidates,
+    watches: BTreeMap<MountName, Watch>,
+    /// The time of the last poll, and of the last pause's end.
+    polled: Duration,
+    woke: Duration,
+    running: BTreeMap<MountName, StandIn>,
+}
+
+/// Runs until `stop`.
+pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
+    let mut catalogs = ctx.raft.watch_catalog();
+    let mut tick = interval(EVERY);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
+    loop {
+        tokio::select! {
+            _ = tick.tick() => {}
+            changed = catalogs.changed() => if changed.is_err() { return },
+            () = stop.cancelled() => return,
+        }
+        let catalog = ctx.raft.catalog();
+        reconciler.poll(ctx, claims, &catalog, &stop);
+        if catalog.revision != searched_revision && Instant::now() >= next_search {
+            searched_revision = ctx.raft.read(|machine| {
+                reconciler.candidates.find_renditions(|file, mount| machine.rendition(file, mount).is_some());
+                machine.revision().min(catalog.revision)
+            });
+            next_search = Instant::now() + RENDITIONS_EVERY;
+        }
+    }
+}
+
+impl Reconciler {
+    fn poll(&mut self, ctx: &Context, claims: &Claims, catalog: &Catalog, stop: &CancellationToken) {
+        let (view, logs, now) = (ctx.view.now(), ctx.on_air.all(), ctx.on_air.clock().total());
+        if now >= std::mem::replace(&mut self.polled, now) + PAUSE_MIN {
+            self.woke = now;
+        }
+        self.running.retain(|_, stand_in| !stand_in.task.is_finished());
+        for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
+            let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
+            ctx.on_air.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
+            let Some(mount) = mount else {
+                self.watches.remove(&name);
+                self.running.remove(&name);
+                continue;
+            };
+            let watch = self.watches.entry(name.clone()).or_default();
+            if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_fallback()) {
+                watch.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
+            }
+            if self.running.contains_key(&name) {
+                (watch.clock, watch.not_before) = (VacancyClock::default(), now + RETRY_AFTER);
+                continue;
+            }
+            let vacancy = Vacancy::of(ctx, &view, catalog, (&name, mount));
+            let Some((overdue, Vacancy { cause, .. })) = watch.clock.overdue(vacancy, now).zip(vacancy) else {
+                continue;
+            };
+            if now < watch.not_before.max(self.woke + PAUSE_MIN)
+                || !(self.candidates.has_rendition(&name) || has_stream_to_play(ctx, &view, catalog, &name, mount))
+            {
+                watch.clock.restart_turns();
+            } else if cause.is_local()
+                || relay::turn(&view, &name, cause.suspect()).is_some_and(|turn| overdue >= APART * turn)
+            {
+                let since_ms = Some(ctx.peers.keyring().time().now_ms());
+                let outage = cause
+                    .reason()
+                    .map_or_else(|| watch.outage.clone(), |reason| Outage { since_ms, reason: reason.into() });
+                let (owned, claims, stop) = (ctx.clone(), claims.clone(), stop.child_token());
+                let own = (name.clone(), stop.clone());
+                let task =
+                    ctx.tasks.spawn(async move { stand_in(&owned, &claims, &own.0, (cause, outage), own.1).await });
+                self.running.insert(name, StandIn { task, _stop: stop.drop_guard() });
+            }
+        }
+    }
+}
+
+/// Whether one of the mount's fallbacks other than a file may have audio. Silence needs a log that shows the format.
+fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
+    mount.fallback.iter().any(|fallback| match fallback {
+        Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),
+        Fallback::Silence => ctx.on_air.get(name).is_some_and(|live| live.newest().is_some()),
+        Fallback::File(_) => false,
+    })
+}

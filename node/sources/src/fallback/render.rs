@@ -1,0 +1,168 @@
+//! Transcodes a file into a mount's format, and stores what comes of it.
+
+use std::{io, time::Duration};
+
+use autoradio_machine::{
+    FILE_BYTES_MAX, FILE_PIECE_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_piece,
+};
+use autoradio_media::{Encoding, Format};
+use autoradio_runtime::child::Ffmpeg;
+use tokio::{
+    fs::File,
+    io::{AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt},
+    time::timeout,
+};
+
+use super::{render_slots::RenderSlots, renditions::is_stored};
+use crate::Context;
+
+/// How long one run of ffmpeg may take: an hour of sound takes a minute or two.
+const RUN_LIMIT: Duration = Duration::from_secs(900);
+/// `cache:` lets it go back in its input: MP4 has its index at the end.
+const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
+
+/// A rendition that is missing.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) mount: MountName,
+    pub(super) name: FileName,
+    pub(super) file: StoredFile,
+    /// What the mount is heard in; `None` where no source has sent to it.
+    pub(super) format: Option<Format>,
+    pub(super) bitrate_bits_per_s: u64,
+}
+
+/// The format of a rendition that was stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rendered {
+    InWantedFormat,
+    /// ffmpeg cannot match the mount's format. The file still plays, but not every player can follow.
+    InOtherFormat,
+}
+
+impl Wanted {
+    /// Whether a rendition that is made for this also satisfies `newer`.
+    pub(super) fn serves(&self, newer: &Self) -> bool {
+        self.file == newer.file && (newer.format.is_none() || fits(newer.format.as_ref(), self.format.as_ref()))
+    }
+
+    /// What `radioctl status` shows after an attempt with this result.
+    pub(super) fn problem(&self, result: Result<Rendered, String>) -> Option<String> {
+        let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
+        let why = match result {
+            Ok(Rendered::InWantedFormat) => return None,
+            Ok(Rendered::InOtherFormat) => format!(
+                "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot follow are \
+                 disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
+                self.mount
+            ),
+            Err(why) => why,
+        };
+        Some(format!("the fallback file:{} cannot play on {}{format}: {why}", self.name, self.mount))
+    }
+}
+
+/// Whether a player that decodes `format` can continue with a file, whose format is `own`.
+pub(super) fn fits(format: Option<&Format>, own: Option<&Format>) -> bool {
+    own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(own)))
+}
+
+/// Makes and stores a rendition.
+///
+/// # Errors
+/// Why there is none, and what to do.
+pub(super) async fn render(ctx: &Context, wanted: &Wanted, slots: &RenderSlots) -> Result<Rendered, String> {
+    let _permit = slots.acquire(wanted.file.bytes).await;
+    let original = ctx.raft.read(|machine| machine.file_pieces(wanted.file));
+    let original = original.ok_or("parts of it were deleted from the store; upload it again with radioctl put-file")?;
+    let (encoding, format) = choose(wanted, &original).await?;
+    let is_match = fits(wanted.format.as_ref(), Some(&format));
+    if !is_stored(ctx, &Wanted { format: Some(format), ..wanted.clone() }) {
+        encode_and_store(ctx, wanted, &original, &encoding, slots).await?;
+    }
+    Ok(if is_match { Rendered::InWantedFormat } else { Rendered::InOtherFormat })
+}
+
+async fn encode_and_store(
+    ctx: &Context,
+    wanted: &Wanted,
+    original: &[Value],
+    encoding: &Encoding,
+    slots: &RenderSlots,
+) -> Result<(), String> {
+    // The result waits on disk until it is known to be complete and to fit.
+    let dir = ctx.config.data_dir.clone();
+    let spool = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
+    let mut spool = File::from_std(spool.map_err(io::Error::other).and_then(|made| made).map_err(spool_failed)?);
+    let bytes = encode(original, &encoding.options, &mut spool).await?;
+    let mut reservation = slots.reserve(bytes);
+    ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes()))?;
+    let content = getrandom::u64().map_err(|error| error.to_string())?;
+    let store =
+        async |command| ctx.raft.propose(command).await.map_err(|error| format!("it cannot be stored: {error}"));
+    spool.rewind().await.map_err(spool_failed)?;
+    for offset in (0..bytes).step_by(FILE_PIECE_BYTES) {
+        let mut piece = vec![0; FILE_PIECE_BYTES.min(bytes - offset)];
+        spool.read_exact(&mut piece).await.map_err(spool_failed)?;
+        store(put_file_piece(content, offset, piece.into())).await?;
+        reservation.shrink(FILE_PIECE_BYTES);
+    }
+    let file = StoredFile { content, bytes };
+    let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
+    store(wanted.name.put_rendition(&wanted.mount, &rendition)).await?;
+    tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "the file is ready to be its fallback");
+    Ok(())
+}
+
+/// The first encoding that can follow the mount's stream, and its format. If none can, the first one that works at all.
+async fn choose(wanted: &Wanted, original: &[Value]) -> Result<(Encoding, Format), String> {
+    let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
+    let mut nearest = Err("it has no audio; upload another file with radioctl put-file".to_owned());
+    for candidates in [own.unwrap_or_default(), Encoding::usual(wanted.mount.as_str())] {
+        for encoding in candidates {
+            let mut sample = Vec::new();
+            let encoded = encode(original, &format!("-t 2 {}", encoding.options), &mut sample).await;
+            match encoded.map(|_| Format::of_file(encoding.content_type, &sample.into())) {
+                Ok(Some(format)) if fits(wanted.format.as_ref(), Some(&format)) => return Ok((encoding, format)),
+                Ok(Some(format)) => nearest = nearest.or(Ok((encoding, format))),
+                Ok(None) => {}
+                Err(why) => nearest = nearest.or(Err(why)),
+            }
+        }
+        if nearest.is_ok() {
+            break;
+        }
+    }
+    nearest
+}
+
+fn spool_failed(error: io::Error) -> String {
+    format!("the transcoded file cannot be buffered in the data folder: {error}")
+}
+
+/// Writes what ffmpeg makes of a file to `result`, and returns its length.
+async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
+    let (ffmpeg, mut input, output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
+    ffmpeg.in_the_background();
+    let write = async move {
+        for piece in original {
+            let piece = piece.load().map_err(|error| format!("it cannot be read: {error}"))?;
+            // It has read enough, or has failed: its end tells.
+            if input.write_all(&piece).await.is_err() {
+                break;
+            }
+        }
+        Ok(())
+    };
+    let read = async {
+        let copied =
+            tokio::io::copy(&mut output.take(FILE_BYTES_MAX as u64 + 1), result).await.map_err(spool_failed)?;
+        let bytes = usize::try_from(copied).ok().filter(|bytes| *bytes <= FILE_BYTES_MAX);
+        bytes.ok_or_else(|| {
+            format!("in the mount's format it has more than {} MiB; give a shorter one", FILE_BYTES_MAX >> 20)
+        })
+    };
+    let done = timeout(RUN_LIMIT, async { tokio::try_join!(write, read) }).await;
+    let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_LIMIT:?}"))??;
+    ffmpeg.ended().await.map(|()| bytes)
+}

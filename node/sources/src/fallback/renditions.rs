@@ -1,0 +1,156 @@
+//! Transcodes each file that is a fallback into its mount's format before it is needed, and deletes unused content.
+//!
+//! Each rendition is made in a task of its own, so a long or failing one does not delay other mounts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Rendition, Value};
+use autoradio_media::Format;
+use autoradio_placement::fallback;
+use autoradio_runtime::backoff::Backoff;
+use autoradio_stream::problems::Problem;
+use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{
+    render::{Rendered, Wanted, fits, render},
+    render_slots::RenderSlots,
+};
+use crate::Context;
+
+/// How often missing renditions are looked for.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Each node waits this long for the one before it, which may have no ffmpeg. Two at once only waste CPU.
+const APART: Duration = Duration::from_secs(30);
+/// In a large cluster few nodes have the mount's log, and theirs may be the last turns.
+const TURNS_MAX: u32 = 6;
+/// The first and the longest wait between two attempts.
+const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
+/// Content that belongs to no file and has not grown for this long is not an upload in flight.
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
+
+/// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
+struct Attempts {
+    wanted: Wanted,
+    due: Instant,
+    backoff: Backoff,
+    task: Option<AbortOnDropHandle<Result<Rendered, String>>>,
+    problem: Option<(String, Problem)>,
+}
+
+/// Makes the missing renditions. Never returns.
+pub(super) async fn keep(ctx: &Context) {
+    let (mut open, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
+    loop {
+        sleep(CHECK_EVERY).await;
+        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut open));
+        for key in fallback_files(&catalog) {
+            let (mount, name) = &key;
+            let mut attempts = match (before.remove(&key), wanted(ctx, mount, name)) {
+                (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
+                (Some(attempts), Some(wanted)) if attempts.wanted.serves(&wanted) => attempts,
+                (_, Some(wanted)) => Attempts::new(ctx, wanted),
+                // The source may only have stalled, or moved to another node.
+                (Some(attempts), None) if attempts.task.is_some() && !is_stored(ctx, &attempts.wanted) => attempts,
+                (_, None) => continue,
+            };
+            attempts.poll(ctx, &slots).await;
+            open.insert(key, attempts);
+        }
+    }
+}
+
+fn fallback_files(catalog: &Catalog) -> BTreeSet<(MountName, FileName)> {
+    let files = catalog.mounts.iter().flat_map(|(mount, it)| it.files().map(move |name| (mount.clone(), name.clone())));
+    files.collect()
+}
+
+impl Attempts {
+    fn new(ctx: &Context, wanted: Wanted) -> Self {
+        let due = Instant::now() + APART * turn(ctx, &wanted.mount);
+        Self { wanted, due, backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1), task: None, problem: None }
+    }
+
+    /// Takes the result of an attempt that has ended, or starts one that is due. It never waits for one.
+    async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
+        if let Some(task) = self.task.take_if(|task| task.is_finished()) {
+            let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
+            let wait = if result == Ok(Rendered::InOtherFormat) { BACK_OFF.1 } else { self.backoff.step() };
+            self.due = Instant::now() + wait;
+            self.show(ctx, self.wanted.problem(result));
+        } else if self.task.is_none() && self.due <= Instant::now() {
+            if !ctx.raft.has_majority() {
+                let why = "storing the transcoded file needs a majority; start the missing nodes".to_owned();
+                return self.show(ctx, self.wanted.problem(Err(why)));
+            }
+            let (ctx, wanted, slots) = (ctx.clone(), self.wanted.clone(), slots.clone());
+            self.task = Some(AbortOnDropHandle::new(tokio::spawn(async move { render(&ctx, &wanted, &slots).await })));
+        }
+    }
+
+    fn show(&mut self, ctx: &Context, sentence: Option<String>) {
+        if self.problem.as_ref().map(|(shown, _)| shown) != sentence.as_ref() {
+            self.problem = sentence.map(|sentence| (sentence.clone(), ctx.problems.raise(&sentence)));
+        }
+    }
+}
+
+/// The mount's origin is the first.
+fn turn(ctx: &Context, mount: &MountName) -> u32 {
+    let turn = fallback::turn(&ctx.view.now(), mount).unwrap_or(TURNS_MAX).min(TURNS_MAX);
+    match ctx.raft.catalog().origins.get(mount) {
+        Some(claim) if claim.origin.node == ctx.raft.node_id() => 0,
+        Some(_) => turn + 1,
+        None => turn,
+    }
+}
+
+/// The rendition that the mount needs now. `None` if this node cannot tell.
+fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> {
+    let live = ctx.on_air.get(mount);
+    if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
+        // It is heard, and not here: others know in what.
+        return None;
+    }
+    let heard = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
+    let (format, bitrate_bits_per_s) = heard.unwrap_or_default();
+    let file = ctx.raft.read(|machine| machine.file(name))?;
+    Some(Wanted { mount: mount.clone(), name: name.clone(), file, format, bitrate_bits_per_s })
+}
+
+/// Whether the store has a rendition of this version of the file, in this format.
+pub(super) fn is_stored(ctx: &Context, wanted: &Wanted) -> bool {
+    ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref()).is_some_and(|(made, _)| made.of == wanted.file)
+}
+
+/// A file's rendition with its pieces, if who hears `format` can go on with it.
+pub(super) fn ready(
+    ctx: &Context,
+    mount: &MountName,
+    name: &FileName,
+    format: Option<&Format>,
+) -> Option<(Rendition, Vec<Value>)> {
+    let made = ctx.raft.read(|machine| machine.rendition(name, mount))?;
+    let pieces = ctx.raft.read(|machine| machine.file_pieces(made.file))?;
+    fits(format, ctx.rendition_formats.of(&made, &pieces).as_ref()).then_some((made, pieces))
+}
+
+/// On the leader, deletes what was unused twice in a row; for ever.
+pub(super) async fn sweep(ctx: &Context) {
+    let mut before = Vec::new();
+    loop {
+        sleep(SWEEP_EVERY).await;
+        ctx.raft.read(|machine| ctx.rendition_formats.prune(machine));
+        let unused = if ctx.raft.leads() { ctx.raft.read(Machine::unused_files) } else { Vec::new() };
+        for (delete, _) in unused.iter().filter(|unused| before.contains(*unused)) {
+            if let Err(error) = ctx.raft.propose(Command::Delete(delete.clone())).await {
+                tracing::info!(%error, "unused files are left to the next sweep");
+                break;
+            }
+        }
+        before = unused;
+    }
+}

@@ -1,0 +1,75 @@
+//! Reports a `silence` fallback that cannot play in its mount's format, while the source is still on air. `renditions.rs` does
+//! the same for files.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::Context;
+use autoradio_machine::{Fallback, MountName};
+use autoradio_media::{Format, FrameKind, MountLog, Silence};
+use autoradio_stream::problems::Problem;
+use tokio::time::sleep;
+
+/// How often the logs of this node are checked. A mount without a log costs nothing.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// Never returns. Only a mount's origin reports, and it goes on reporting after its source has left.
+pub(super) async fn watch(ctx: &Context) {
+    let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
+    loop {
+        sleep(CHECK_EVERY).await;
+        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
+        for live in ctx.on_air.all() {
+            let name = live.name();
+            let origin = catalog.origins.get(name).map(|claim| claim.origin.node);
+            let is_reporter = origin.map_or(before.contains_key(name), |node| node == ctx.raft.node_id());
+            let wants_silence = catalog.mounts.get(name).is_some_and(|it| it.fallback.contains(&Fallback::Silence));
+            if is_reporter
+                && wants_silence
+                && let Some(sentence) = live.with_log(|log| problem(name, log))
+            {
+                let shown = before.remove(name).filter(|(shown, _)| *shown == sentence);
+                let raise = || (sentence.clone(), ctx.problems.raise(&sentence));
+                problems.insert(name.clone(), shown.unwrap_or_else(raise));
+            }
+        }
+    }
+}
+
+/// `None` if silence can follow the log, or if its format is not known yet.
+fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
+    let has_audio = log.frames().any(|frame| frame.kind == FrameKind::Join);
+    if !has_audio || Silence::after(log).is_some() {
+        return None;
+    }
+    Some(format!(
+        "the fallback silence cannot play on {mount}: autoradio cannot generate silence in {}. Use a mount in that format as \
+         the fallback (radioctl edit-mount {mount} --fallback /OTHER), or send MP3, AAC, Ogg, WebM or FLAC without video",
+        Format::of(log)?.name()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_media::{EpochStart, LogLimits, Parser, Splicer};
+
+    use super::*;
+
+    fn problem_with(content_type: &str, data: Vec<u8>) -> Option<String> {
+        let mut log = MountLog::new(LogLimits::default());
+        let mut splicer = Splicer::new(1, content_type, &log);
+        log.begin_epoch(EpochStart { epoch: 1, content_type: content_type.into(), continues: None }).unwrap();
+        let cuts = Parser::new(content_type).push(&data.into());
+        cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).unwrap());
+        problem(&MountName::parse("/live").unwrap(), &log)
+    }
+
+    #[test]
+    fn problem_names_the_mount_the_fallback_the_format_and_the_fix() {
+        let sentence = problem_with("audio/ac3", vec![1; 100]).unwrap();
+        for part in ["silence cannot play on /live", "in audio/ac3", "radioctl edit-mount /live --fallback"] {
+            assert!(sentence.contains(part), "{sentence}");
+        }
+        let mp3 = [&[0xff, 0xfb, 0x90, 0x44][..], &[0x55; 413]].concat().repeat(4);
+        assert_eq!((problem_with("audio/mpeg", mp3), problem_with("audio/ac3", Vec::new())), (None, None));
+    }
+}

@@ -1,0 +1,235 @@
+//! Plays a mount's fallbacks on this node until a source takes over.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_icy::response_heads::Refuse;
+use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
+use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
+use autoradio_placement::fallback::{DEAD_AIR, has_audio_for};
+use autoradio_runtime::backoff::jittered;
+use autoradio_stream::{
+    logs::{LiveMount, Seat, SourceHandle},
+    origin::{Claims, Standing, Urgency, Writer, claim, release, take_slot},
+};
+use autoradio_text::Title;
+use autoradio_watched::News;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, interval, sleep},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    feed::{Choice, Feed, Piece},
+    gaps::silence,
+    renditions::ready,
+    vacancy::Cause,
+};
+use crate::Context;
+
+/// How often a better fallback is looked for.
+const POLL_EVERY: Duration = Duration::from_secs(1);
+/// The time for copying another mount's log to this node.
+const COPY_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A fallback that was passed over is tried again after this time.
+const PASSED_MAX: Duration = Duration::from_secs(60);
+
+/// Why one fallback ended.
+enum Over {
+    /// A source has come, or the mount is gone.
+    Source,
+    /// It has no more audio, or there is a better one. The mount is still claimed, with this epoch.
+    Fallback(u64),
+}
+
+/// Since when and why the mount has had no source. It outlasts a change of fallback, and of the node that plays it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outage {
+    pub(super) since_ms: Option<u64>,
+    pub(super) reason: String,
+}
+
+/// The fallback that is playing.
+struct Playing {
+    fallback: Fallback,
+    /// Those that are listed before it, and were passed over.
+    passed: Vec<Fallback>,
+    since: Instant,
+}
+
+/// Plays the best of the mount's fallbacks until a source comes.
+pub(super) async fn stand_in(
+    ctx: &Context,
+    claims: &Claims,
+    name: &MountName,
+    (cause, outage): (Cause, Outage),
+    stop: CancellationToken,
+) {
+    let live = ctx.on_air.open(name, &ctx.raft.catalog());
+    let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
+    while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
+        let available = available(ctx, &live, &mount);
+        let Some(choice) = Choice::best(ctx, &live, &mount, ctx.peers.consensus_timeout(COPY_TIMEOUT)).await else {
+            // Another node may be able to play one, or this node later.
+            if let Some(epoch) = held {
+                release(claims.context(), name.clone(), epoch);
+            }
+            sleep(jittered(POLL_EVERY)).await;
+            return;
+        };
+        // A stalled source must not lose its slot for nothing, nor after it has recovered.
+        let has_recovered =
+            cause == Cause::Stalled && held.is_none() && live.deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
+        if !claims.are_possible() || has_recovered {
+            return;
+        }
+        let (titles, _) = mpsc::channel(1);
+        let seat =
+            Seat { priority: FALLBACK_PRIORITY, titles, stop: stop.child_token(), aside: CancellationToken::new() };
+        let Some(handle) = take_slot(&live, &seat, || live.displace(|source| Some(source.epoch) == displaced)).await
+        else {
+            return;
+        };
+        let origin = Origin {
+            node: ctx.raft.node_id(),
+            content_type: choice.content_type.clone(),
+            source: if cause == Cause::DeadAir { DEAD_AIR } else { "fallback" }.into(),
+            user_agent: choice.fallback.to_string(),
+            priority: FALLBACK_PRIORITY,
+            since_ms: outage.since_ms,
+            reason: outage.reason.clone(),
+            ..Origin::default()
+        };
+        let passed = available.into_iter().take_while(|other| *other != choice.fallback).collect();
+        let playing = Playing { fallback: choice.fallback.clone(), passed, since: Instant::now() };
+        match play(ctx, claims, &live, (handle, seat), (origin, playing), choice).await {
+            Over::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
+            _ => return,
+        }
+    }
+}
+
+/// Claims the mount for one fallback, and writes it to the log.
+async fn play(
+    ctx: &Context,
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    (handle, seat): (SourceHandle, Seat),
+    (origin, playing): (Origin, Playing),
+    mut choice: Choice,
+) -> Over {
+    let begun = async {
+        let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
+        tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: {} is heard", playing.fallback);
+        let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
+        begin(ctx, live, &mut writer, &mut choice).await;
+        Ok::<_, Refuse>(writer)
+    };
+    let begun = tokio::select! {
+        begun = begun => begun,
+        // If the claim was made, the source takes it over.
+        () = seat.aside.cancelled() => return Over::Source,
+        () = seat.stop.cancelled() => return Over::Source,
+    };
+    let mut writer = match begun {
+        Ok(writer) => writer,
+        Err(refuse) => {
+            tracing::debug!(mount = %live.name(), "no fallback from this node: {}", refuse.text());
+            return Over::Source;
+        }
+    };
+    let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
+    let (mut polls, mut trend, is_timed) =
+        (interval(POLL_EVERY), LeadTrend::default(), is_timed(&choice.format.describe()));
+    let over = loop {
+        tokio::select! {
+            biased;
+            () = seat.aside.cancelled() => return Over::Source,
+            () = seat.stop.cancelled() => break Over::Source,
+            _ = polls.tick() => if playing.is_over(ctx, live) { break Over::Fallback(writer.epoch()) },
+            pieces = choice.feed.next(live) => {
+                let Some(pieces) = pieces else { break Over::Fallback(writer.epoch()) };
+                write(&mut writer, pieces);
+                if !is_timed {
+                    live.set_lead_us(0);
+                } else if trend.record(live.playout_time(), live.lead_us().unwrap_or(0)).is_some() {
+                    // The other mount has gaps of its own. Starting again fills them.
+                    break Over::Fallback(writer.epoch());
+                }
+            }
+            Ok(()) = catalogs.changed() => {}
+            Ok(()) = leases.changed() => {}
+        }
+        // After a pause of this process, players have run dry.
+        live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
+        match writer.standing(&catalogs.latest(), leases.latest()) {
+            Standing::Held => {}
+            Standing::Lost if writer.claim_again().await.is_ok() => {}
+            Standing::Deleted | Standing::Overtaken(_) | Standing::Lost => return Over::Source,
+        }
+    };
+    // The next fallback replaces the claim instead.
+    if matches!(over, Over::Source) {
+        release(claims.context(), live.name().clone(), writer.epoch());
+    }
+    over
+}
+
+/// Begins the epoch, with the feed placed so that it repays the deficit.
+async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
+    let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
+    if live.lead_us().is_none() {
+        // The first listeners need a burst.
+        live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).least));
+    }
+    live.limit_deficit(settings.as_deref());
+    if !choice.is_compatible {
+        tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot follow are disconnected", choice.format.describe());
+    }
+    writer.begin(&choice.content_type);
+    writer.handle().set_codec(choice.format.describe());
+    let missing = choice.feed.seek(live, live.deficit().unwrap_or_default()).await;
+    if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {
+        let cuts = if writer.continues_stream() { silence(live, missing) } else { Vec::new() };
+        if cuts.is_empty() {
+            live.with_playout_clock(|clock, now| clock.advance(now, micros(missing)));
+        } else {
+            writer.push(cuts);
+            writer.restart_splice();
+        }
+    }
+}
+
+fn write(writer: &mut Writer, pieces: Vec<Piece>) {
+    writer.handle().received();
+    for piece in pieces {
+        match piece {
+            Piece::Cut(cut) => writer.push([cut]),
+            Piece::Title(title) => writer.title(&Title::decode(title.as_bytes())),
+            Piece::Place(count) => writer.count(count),
+        }
+    }
+}
+
+/// The mount's fallbacks that have audio now.
+fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
+    let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
+    let has_audio = |fallback: &&Fallback| match fallback {
+        Fallback::Mount(other) => has_audio_for(&view, &catalog, other, live.name()),
+        Fallback::File(name) => ready(ctx, live.name(), name, None).is_some(),
+        Fallback::Silence => true,
+    };
+    mount.fallback.iter().filter(has_audio).cloned().collect()
+}
+
+impl Playing {
+    /// Whether a better fallback has audio now, or this one has none.
+    fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
+        let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
+        let is_passed = |other: &Fallback| self.since.elapsed() < PASSED_MAX && self.passed.contains(other);
+        available(ctx, live, &mount)
+            .into_iter()
+            .find(|other| !is_passed(other))
+            .is_none_or(|best| best != self.fallback)
+    }
+}

@@ -1,0 +1,200 @@
+//! Decides when a mount's fallback is due.
+
+use std::time::Duration;
+
+use crate::Context;
+use autoradio_machine::{Catalog, Mount, MountName, NodeId};
+use autoradio_media::playout::PlayerBuffer;
+use autoradio_placement::{ClusterView, fallback, fitness::is_alive};
+use autoradio_stream::logs::LiveMount;
+
+/// Asking an unreachable holder, and waiting for its last frames, takes about this long. So it begins that much earlier.
+const ASK_TIME: Duration = Duration::from_millis(700);
+/// A source that has just gone on air is given this long for its first frames.
+const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
+/// The same for `radioctl send`, which resends what listeners lack. From another continent that takes several round trips.
+const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
+/// The deficit at which a fallback is taken over from a node that may have died, besides the length of a frame.
+const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
+
+/// Why a mount needs its fallback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    NeverConnected,
+    Disconnected,
+    /// The source is connected to this node, and too far behind.
+    Stalled,
+    /// The source's connection to this node has broken. A sender comes back with what is missing.
+    Interrupted,
+    DeadAir,
+    Unreachable(NodeId),
+    /// The node that played the fallback has stopped, or may have died.
+    FallbackEnded(Option<NodeId>),
+}
+
+impl Cause {
+    /// The text for [`autoradio_machine::Origin::reason`]; `None` if that of the previous fallback still holds.
+    pub(super) fn reason(self) -> Option<&'static str> {
+        Some(match self {
+            Self::NeverConnected => "no source has connected",
+            Self::Disconnected | Self::Interrupted => "the source disconnected",
+            Self::Stalled => "the source stalled",
+            Self::DeadAir => "the source is silent",
+            Self::Unreachable(_) => "the source's node is unreachable",
+            Self::FallbackEnded(_) => return None,
+        })
+    }
+
+    /// Whether only this node knows of it, so that it does not wait for its turn.
+    pub(super) fn is_local(self) -> bool {
+        matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
+    }
+
+    /// The node that has no turn.
+    pub(super) fn suspect(self) -> Option<NodeId> {
+        match self {
+            Self::Unreachable(node) | Self::FallbackEnded(Some(node)) => Some(node),
+            _ => None,
+        }
+    }
+
+    /// The deficit at which the fallback is due. `after` is the mount's `--fallback-after`.
+    fn limit(self, after: Option<Duration>, buffer: PlayerBuffer) -> Duration {
+        let stall_limit = buffer.stall_limit().max(after.unwrap_or_default());
+        match self {
+            Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::AFTER.min(stall_limit)),
+            Self::Stalled | Self::Interrupted => stall_limit,
+            Self::Unreachable(_) => stall_limit.saturating_sub(ASK_TIME),
+            Self::FallbackEnded(Some(_)) => HANDOFF_DEFICIT + buffer.frame,
+            Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
+        }
+    }
+}
+
+/// A mount that may need its fallback.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Vacancy {
+    pub(super) cause: Cause,
+    /// The audio that listeners have missed; `None` if this node has no clock for the mount.
+    deficit: Option<Duration>,
+    limit: Duration,
+}
+
+impl Vacancy {
+    /// `None` if the mount has a programme that another node or the source itself keeps going.
+    pub(super) fn of(
+        ctx: &Context,
+        view: &ClusterView,
+        catalog: &Catalog,
+        (name, mount): (&MountName, &Mount),
+    ) -> Option<Self> {
+        let live = ctx.on_air.get(name);
+        let source = live.as_ref().and_then(|live| live.source());
+        // The clock of a log that lags says nothing about the mount.
+        let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
+        let deficit = current.and_then(|live| live.deficit());
+        let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
+        let start_time = if is_sender { NEW_SENDER_TIME } else { NEW_SOURCE_TIME };
+        let cause = match (source, catalog.origins.get(name)) {
+            // It is making its claim, or has yet to repay the deficit that it found.
+            (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
+            (Some(source), _) if source.is_dead_air => Cause::DeadAir,
+            // In FLAC, silence takes no bytes.
+            (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
+            (Some(_), _) => Cause::Stalled,
+            (None, None) if current.is_some_and(|live| live.ends_with_fallback()) => Cause::FallbackEnded(None),
+            (None, None) if live.as_ref().is_some_and(|live| live.newest().is_some()) => Cause::Disconnected,
+            (None, None) => Cause::NeverConnected,
+            (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_fallback() => {
+                Cause::FallbackEnded(None)
+            }
+            (None, Some(claim)) if claim.origin.node == view.me => Cause::Interrupted,
+            (None, Some(claim)) => {
+                let node = claim.origin.node;
+                let is_gone = match deficit {
+                    Some(_) => fallback::is_holder_suspect(view, name, claim),
+                    None => !is_alive(view, node) && !fallback::is_heard(view, name, claim.epoch),
+                };
+                is_gone.then_some(if claim.origin.is_fallback() {
+                    Cause::FallbackEnded(Some(node))
+                } else {
+                    Cause::Unreachable(node)
+                })?
+            }
+        };
+        let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
+        let buffer = live.map_or_else(|| LiveMount::usual_buffer(mount), |live| live.player_buffer(Some(mount)));
+        Some(Self { cause, deficit: deficit.or(source.map(|source| source.idle)), limit: cause.limit(after, buffer) })
+    }
+}
+
+/// Times one vacancy.
+#[derive(Debug, Default)]
+pub(super) struct VacancyClock {
+    seen_since: Option<Duration>,
+    due_since: Option<Duration>,
+}
+
+impl VacancyClock {
+    /// How long the fallback has been due; `None` if it is not.
+    pub(super) fn overdue(&mut self, vacancy: Option<Vacancy>, now: Duration) -> Option<Duration> {
+        self.seen_since = vacancy.map(|_| self.seen_since.unwrap_or(now));
+        let seen_for = self.seen_since.map(|since| now.saturating_sub(since));
+        let is_due = vacancy.is_some_and(|it| it.deficit.or(seen_for) >= Some(it.limit));
+        self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
+        self.due_since.map(|since| now.saturating_sub(since))
+    }
+
+    /// No fallback has audio. The turns start again when one has.
+    pub(super) fn restart_turns(&mut self) {
+        self.due_since = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+
+    fn limits_ms(after_ms: Option<u64>, burst_ms: u64) -> [u128; 5] {
+        let buffer = PlayerBuffer { least: ms(burst_ms), most: ms(burst_ms), frame: Duration::ZERO };
+        let causes = [
+            Cause::Disconnected,
+            Cause::Stalled,
+            Cause::Unreachable(1),
+            Cause::FallbackEnded(Some(1)),
+            Cause::FallbackEnded(None),
+        ];
+        causes.map(|cause| cause.limit(after_ms.map(ms), buffer).as_millis())
+    }
+
+    #[test]
+    fn stall_is_tolerated_as_long_as_the_buffer_covers_it() {
+        assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_800, 1_200, 0]);
+        assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_800, 1_200, 0]);
+        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 800, 1_200, 0]);
+    }
+
+    #[test]
+    fn fallback_after_does_not_delay_a_fallback_that_was_playing() {
+        assert_eq!(limits_ms(Some(60_000), 5_000), [60_000, 60_000, 59_300, 1_200, 0]);
+    }
+
+    #[test]
+    fn vacancy_counts_by_the_deficit_or_else_from_when_it_was_seen() {
+        let vacancy = |deficit| Some(Vacancy { cause: Cause::Disconnected, deficit, limit: ms(2_000) });
+        let mut clock = VacancyClock::default();
+        assert_eq!(clock.overdue(vacancy(Some(ms(10_000))), ms(100)), Some(ms(0)));
+        assert_eq!(clock.overdue(vacancy(Some(ms(10_400))), ms(500)), Some(ms(400)));
+        clock.restart_turns();
+        assert_eq!(clock.overdue(vacancy(Some(ms(70_000))), ms(60_000)), Some(ms(0)));
+        assert_eq!(clock.overdue(None, ms(61_000)), None);
+        assert_eq!(
+            [62_000, 63_000, 64_000].map(|now| clock.overdue(vacancy(None), ms(now))),
+            [None, None, Some(ms(0))]
+        );
+    }
+}

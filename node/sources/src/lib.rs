@@ -1,0 +1,22 @@
+//! The sources that a node runs itself: relays, fallbacks and transcoders.
+//!
+//! Each has a reconciler that decides whether this node should feed a mount, and then claims the mount as an encoder
+//! would. Start with [`start`] and the `reconciler` module of the kind that interests you.
+
+mod context;
+mod fallback;
+mod metrics;
+pub mod relay;
+mod transcode;
+
+pub use context::{Config, Context};
+pub use fallback::{FallbackFiller, RenditionFormats};
+pub use metrics::Metrics;
+pub use transcode::transcoders::{Sending, Transcoders};
+
+/// Starts the reconcilers. They run until the node stops.
+pub fn start(ctx: &Context, claims: &autoradio_stream::origin::Claims) {
+    fallback::start(ctx, claims);
+    relay::start(claims.clone());
+    transcode::start(ctx, claims);
+}

@@ -1,0 +1,25 @@
+//! The Prometheus metrics of this crate.
+
+use prometheus_client::{metrics::counter::Counter, registry::Registry};
+
+/// The Prometheus metrics of this crate.
+#[derive(Debug, Default)]
+pub struct Metrics {
+    /// Starts of liquidsoap for transcoding.
+    pub transcoder_starts_total: Counter,
+    /// Times that it ended by itself, or could not be started.
+    pub transcoder_failures_total: Counter,
+}
+
+impl Metrics {
+    /// Adds the metrics to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        // prometheus-client adds `_total` itself.
+        for (name, help, counter) in [
+            ("transcoder_starts", "Starts of liquidsoap for transcoding", &self.transcoder_starts_total),
+            ("transcoder_failures", "Times that liquidsoap ended, or did not start", &self.transcoder_failures_total),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Selects the relays that may have to be fetched. An on-demand relay without listeners is not among them. Pure.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::{Catalog, MountName};
+use autoradio_placement::ClusterView;
+use autoradio_stream::mount_index::{Mounts, changes};
+
+/// The mounts that are relays.
+#[derive(Default)]
+pub(super) struct Relays {
+    mounts: Mounts,
+    permanent: BTreeSet<MountName>,
+    on_demand: BTreeSet<MountName>,
+}
+
+impl Relays {
+    pub(super) fn update(&mut self, mounts: &Mounts) {
+        for change in changes(&self.mounts, mounts) {
+            self.permanent.remove(change.name);
+            self.on_demand.remove(change.name);
+            if let Some(relay) = change.new.and_then(|mount| mount.relay.as_ref()) {
+                let kind = if relay.on_demand { &mut self.on_demand } else { &mut self.permanent };
+                kind.insert(change.name.clone());
+            }
+        }
+        self.mounts = mounts.clone();
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.permanent.is_empty() && self.on_demand.is_empty()
+    }
+
+    /// The relays to check: the permanent ones, and those on demand that have a claim or a listener on any node.
+    pub(super) fn due(
+        &self,
+        view: &ClusterView,
+        catalog: &Catalog,
+        heard_here: &BTreeSet<MountName>,
+    ) -> BTreeSet<MountName> {
+        let mut due = self.permanent.clone();
+        if !self.on_demand.is_empty() {
+            let logs = view.loads.values().flat_map(|heard| &heard.load.mounts);
+            let heard = logs.filter(|(_, log)| log.listeners > 0).map(|(name, _)| name).chain(heard_here);
+            due.extend(heard.chain(catalog.origins.keys()).filter(|name| self.on_demand.contains(*name)).cloned());
+        }
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use autoradio_machine::{Claim, Mount, Relay};
+    use autoradio_placement::{Heard, Load, MountLoad};
+
+    use super::*;
+    use autoradio_stream::mount_index::tests::name;
+
+    #[test]
+    fn on_demand_relays_are_checked_only_while_in_use() {
+        let relay = |on_demand| {
+            let relay = Some(Relay { urls: Vec::new(), on_demand, allow_private: false });
+            Arc::new(Mount { relay, ..Mount::default() })
+        };
+        let (mut view, mut relays) = (ClusterView::default(), Relays::default());
+        view.catalog.mounts = (0..10_000).map(|n| (name(n), relay(true))).collect();
+        relays.update(&view.catalog.mounts);
+        assert!(relays.due(&view, &view.catalog, &BTreeSet::new()).is_empty());
+
+        view.catalog.mounts.insert(name(1), relay(false));
+        view.catalog.origins.insert(name(2), Claim { epoch: 1, origin: Arc::default() });
+        let mounts = [(name(3), MountLoad { listeners: 1, ..MountLoad::default() })].into();
+        view.loads.insert(2, Heard { age_ms: 0, load: Arc::new(Load { mounts, ..Load::default() }) });
+        relays.update(&view.catalog.mounts);
+        assert_eq!(relays.due(&view, &view.catalog, &[name(4)].into()), [1, 2, 3, 4].map(name).into());
+
+        relays.update(&Mounts::new());
+        assert!(relays.is_empty());
+    }
+}

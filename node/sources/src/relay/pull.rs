@@ -1,0 +1,196 @@
+//! Fetches a mount from elsewhere into its log, until another does or nobody wants it.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_machine::{Catalog, MountName, Origin, Relay};
+use autoradio_runtime::backoff::{Backoff, jittered};
+use autoradio_stream::{
+    Context,
+    logs::LiveMount,
+    origin::{Claims, release},
+};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt};
+use crate::relay::rules::{check_place, is_heard_elsewhere};
+
+/// The first wait before the URLs are tried again, and the longest.
+const AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
+/// A stream that came for so long was well: what ended it is tried again at once.
+pub(super) const WELL: Duration = Duration::from_secs(20);
+/// How long it takes to go back to a URL that comes before the one in use, at first and at most.
+const RETURN: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(300));
+/// Where nothing comes for so long, another connection is tried beside the one that is there; twice as long each time that it brings
+/// nothing either.
+const STALLED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
+/// What was heard so lately may still be sent.
+const RECENT: Duration = Duration::from_secs(30);
+/// A node that was asked for nothing waits so long until it asks again.
+const REFUSED: Duration = Duration::from_secs(1);
+
+/// Which URL, and what comes from there.
+pub(super) type Found = (usize, Fetch);
+
+/// What comes after a connection.
+pub(super) enum After {
+    /// The URLs are tried anew.
+    Again,
+    /// This one is there already.
+    Next(Found),
+    /// Nothing: another sends, nobody listens, or the mount is another now.
+    Over,
+}
+
+/// A mount that is fetched here.
+pub(super) struct Puller<'a> {
+    pub(super) claims: &'a Claims,
+    pub(super) name: &'a MountName,
+    pub(super) live: Arc<LiveMount>,
+    pub(super) relay: Relay,
+    pub(super) client: Client,
+    pub(super) stop: CancellationToken,
+    /// The epoch that is held.
+    pub(super) claimed: Option<u64>,
+    /// The URL that broke off soon after it began: the others are tried first.
+    pub(super) shunned: Option<usize>,
+    pub(super) stalled: Duration,
+    pub(super) back: Backoff,
+}
+
+/// Fetches the mount until another does, or nobody wants it.
+pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationToken) {
+    let ctx = claims.context();
+    let catalog = ctx.raft.catalog();
+    let Some(relay) = relay_of(&catalog, name) else { return };
+    let (raft, allow_private) = (ctx.raft.clone(), relay.allow_private);
+    let may = move |host: &str, ip| if allow_private { Ok(()) } else { check_place(&raft.catalog(), host, ip) };
+    let mut puller = Puller {
+        claims,
+        name,
+        live: ctx.on_air.open(name, &catalog),
+        client: Client::new(may),
+        relay,
+        stop: stop.clone(),
+        claimed: None,
+        shunned: None,
+        stalled: STALLED.0,
+        back: Backoff::new(RETURN.0, RETURN.1),
+    };
+    let began = Instant::now();
+    // What is sent under the claim ends by itself, and gives its place back.
+    if let Some(Some((claimed, found))) = stop.run_until_cancelled(puller.begin(&catalog)).await {
+        puller.claimed = claimed;
+        puller.run(found).await;
+    }
+    if let Some(epoch) = puller.claimed {
+        release(ctx, name.clone(), epoch);
+    }
+    // Whatever ended it so soon would end it again.
+    if began.elapsed() < REFUSED {
+        let _stopped = stop.run_until_cancelled(sleep(jittered(REFUSED))).await;
+    }
+}
+
+pub(super) fn relay_of(catalog: &Catalog, name: &MountName) -> Option<Relay> {
+    catalog.mounts.get(name)?.relay.clone()
+}
+
+impl Puller<'_> {
+    pub(super) fn ctx(&self) -> &Context {
+        self.claims.context()
+    }
+
+    async fn run(&mut self, first: Result<Found, String>) {
+        let (mut again, mut told) = (Backoff::new(AGAIN.0, AGAIN.1), String::new());
+        let mut next = Some(first);
+        loop {
+            let found = match next.take() {
+                Some(found) => found,
+                None => match self.stop.clone().run_until_cancelled(self.find(self.in_order())).await {
+                    Some(found) => found,
+                    None => return,
+                },
+            };
+            let began = Instant::now();
+            let failure = found.as_ref().err().map(String::as_str);
+            self.ctx().on_air.shows().set_relay_failure(self.name, &self.relay, failure);
+            let after = match found {
+                Ok(found) => {
+                    told.clear();
+                    self.carry(found).await
+                }
+                Err(why) => {
+                    if why != told {
+                        tracing::warn!(mount = %self.name, "all relay URLs failed; retrying: {why}");
+                        told = why;
+                    }
+                    // What stands in for a source may be heard meanwhile.
+                    if let Some(epoch) = self.claimed.take() {
+                        release(self.ctx(), self.name.clone(), epoch);
+                    }
+                    After::Again
+                }
+            };
+            if began.elapsed() >= RETURN.1 {
+                self.back.reset();
+            }
+            match after {
+                After::Next(found) => {
+                    // What brings nothing either, or breaks off again, is left alone for longer each time.
+                    let was_well = began.elapsed() >= WELL;
+                    self.stalled = if was_well { STALLED.0 } else { (self.stalled * 2).min(STALLED.1) };
+                    self.back.step();
+                    next = Some(Ok(found));
+                }
+                After::Again if began.elapsed() >= WELL => {
+                    again.reset();
+                    (self.shunned, self.stalled) = (None, STALLED.0);
+                }
+                After::Again if self.stop.clone().run_until_cancelled(sleep(again.step())).await.is_none() => return,
+                After::Again => {}
+                After::Over => return,
+            }
+            if next.is_none() && !self.is_wanted() {
+                return;
+            }
+        }
+    }
+
+    /// Whether the mount is still to be fetched by this node.
+    fn is_wanted(&self) -> bool {
+        let (ctx, catalog) = (self.ctx(), self.ctx().raft.catalog());
+        let claim = catalog.origins.get(self.name);
+        let is_own = |origin: &Origin| origin.is_relay() && origin.node == ctx.raft.node_id();
+        let is_free = claim.is_none_or(|claim| claim.origin.is_fallback() || is_own(&claim.origin));
+        let is_same = relay_of(&catalog, self.name).as_ref() == Some(&self.relay) && self.live.is_in(&catalog);
+        is_free && is_same && (!self.relay.on_demand || self.is_heard())
+    }
+
+    /// Whether the mount's fallback is playing.
+    pub(super) fn is_covered(&self) -> bool {
+        self.ctx().raft.catalog().origins.get(self.name).is_some_and(|claim| claim.origin.is_fallback())
+    }
+
+    /// Whether somebody listens to the mount, or waits for it.
+    pub(super) fn is_heard(&self) -> bool {
+        self.ctx().on_air.is_heard(self.name) || is_heard_elsewhere(&self.ctx().view.now(), self.name)
+    }
+
+    /// The numbers of the URLs, as they are to be tried.
+    pub(super) fn in_order(&self) -> Vec<usize> {
+        let mut order: Vec<usize> = (0..self.relay.urls.len()).collect();
+        order.sort_by_key(|at| Some(*at) == self.shunned);
+        order
+    }
+
+    pub(super) async fn find(&self, order: Vec<usize>) -> Result<Found, String> {
+        let urls = order.into_iter().filter_map(|at| Some((at, self.relay.urls.get(at)?.clone())));
+        let start = match self.live.silent_for() {
+            _ if self.is_covered() => StartAt::NewSegment,
+            Some(silent) if silent < RECENT => StartAt::Overlap,
+            _ => StartAt::Usual,
+        };
+        first_of(&self.client, &self.ctx().tasks, urls.collect::<Vec<_>>(), start).await
+    }
+}

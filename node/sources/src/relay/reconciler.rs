@@ -1,0 +1,124 @@
+//! Looks for mounts that are fetched from elsewhere, and that nobody fetches: when it is this node's turn, it does.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
+use autoradio_placement::{
+    ClusterView,
+    fallback::{DEAD_AIR, is_heard},
+    fitness::is_alive,
+};
+use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
+use tokio::{
+    task::JoinHandle,
+    time::{MissedTickBehavior, interval},
+};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{index::Relays, pull::pull};
+use crate::relay::rules::{APART, is_heard_elsewhere, turn};
+
+/// How often it is looked.
+const EVERY: Duration = Duration::from_millis(100);
+/// After so many looks it is seen who listens at the other nodes: they say it once a second.
+const ELSEWHERE_TICKS: u32 = 5;
+/// When nothing came for so long from the node that fetches a mount, and for half as long as the last frame plays, it is asked whether
+/// it lives: streams come several times a second, but for Ogg's pages.
+const SILENT: Duration = Duration::from_millis(750);
+
+/// A mount that this node fetches.
+struct Pulled {
+    relay: Relay,
+    task: JoinHandle<()>,
+    _stop: DropGuard,
+}
+
+/// Who fetches a mount, or sends to it.
+enum Holder {
+    Nobody,
+    /// The node that did, and may be dead.
+    Silent(NodeId),
+    Living,
+}
+
+/// Keeps looking until `stop`.
+pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
+    let ctx = claims.context();
+    let mut catalogs = ctx.raft.watch_catalog();
+    let mut tick = interval(EVERY);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut relays = Relays::default();
+    let (mut vacant_since, mut pulled) = (BTreeMap::new(), BTreeMap::new());
+    let mut ticks = 0_u32;
+    loop {
+        tokio::select! {
+            _ = tick.tick(), if !relays.is_empty() => ticks = ticks.wrapping_add(1),
+            changed = catalogs.changed() => if changed.is_err() { return },
+            () = stop.cancelled() => return,
+        }
+        let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
+        relays.update(&catalog.mounts);
+        let relay_of = |name: &MountName| catalog.mounts.get(name)?.relay.as_ref();
+        pulled.retain(|name, pulled: &mut Pulled| !pulled.task.is_finished() && relay_of(name) == Some(&pulled.relay));
+        let look_elsewhere = ticks.is_multiple_of(ELSEWHERE_TICKS);
+        let due = relays.due(&view, &catalog, &ctx.on_air.with_listeners());
+        vacant_since.retain(|name, _| due.contains(name));
+        for name in &due {
+            let Some(relay) = relay_of(name).filter(|_| !pulled.contains_key(name)) else { continue };
+            let gone = match holder(ctx, &view, &catalog, name) {
+                Holder::Living => {
+                    vacant_since.remove(name);
+                    continue;
+                }
+                Holder::Silent(node) => Some(node),
+                Holder::Nobody => None,
+            };
+            let now = ctx.on_air.clock().now();
+            let vacant = now.saturating_sub(*vacant_since.entry(name.clone()).or_insert(now));
+            let turn = match relay.on_demand {
+                false => turn(&view, name, gone),
+                // Who has a listener that waits need not be told of him first.
+                true if ctx.on_air.is_heard(name) => Some(0),
+                true if look_elsewhere && is_heard_elsewhere(&view, name) => turn(&view, name, gone),
+                true => None,
+            };
+            if turn.is_some_and(|turn| vacant >= APART * turn) {
+                pulled.insert(name.clone(), begin(claims, name, relay, stop.child_token()));
+            }
+        }
+    }
+}
+
+fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationToken) -> Pulled {
+    let own = (claims.clone(), name.clone(), stop.clone());
+    let task = claims.context().tasks.spawn(async move { pull(&own.0, &own.1, own.2).await });
+    Pulled { relay: relay.clone(), task, _stop: stop.drop_guard() }
+}
+
+fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {
+    // A node that stands in for a silent station goes on fetching it, to hear when it is back.
+    let fetches = |origin: &Origin| !origin.is_fallback() || (origin.source == DEAD_AIR && origin.node != view.me);
+    let Some(claim) = catalog.origins.get(name).filter(|claim| fetches(&claim.origin)) else {
+        return Holder::Nobody;
+    };
+    let (node, live) = (claim.origin.node, ctx.on_air.get(name));
+    if node == view.me {
+        // A claim without a source was left behind, by a former life of this node or by nothing.
+        let has_source = live.is_some_and(|live| live.source().is_some());
+        return if has_source { Holder::Living } else { Holder::Nobody };
+    }
+    // An encoder's node is waited for longer: the encoder comes back, to another one.
+    let is_silent = || live.is_some_and(|live| is_silent(&live));
+    // One that this node does not hear may be heard by the others, whose frames it has.
+    let may_be_dead = match is_alive(view, node) {
+        true => claim.origin.is_relay() && is_silent(),
+        false => !is_heard(view, name, claim.epoch),
+    };
+    if may_be_dead { Holder::Silent(node) } else { Holder::Living }
+}
+
+fn is_silent(live: &LiveMount) -> bool {
+    let Some(beyond) = live.silent_for().and_then(|silent| silent.checked_sub(SILENT)) else { return false };
+    let last_us = live.with_log(|log| log.frames().next_back().map_or(0, |frame| frame.duration_us));
+    beyond >= Duration::from_micros(last_us.into()) / 2
+}

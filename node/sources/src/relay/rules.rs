@@ -1,0 +1,72 @@
+//! Mounts that are fetched from another station: who fetches, from where it may be, and what its server says.
+
+mod address;
+mod hls;
+mod playlist;
+
+use std::{cmp::Reverse, time::Duration};
+
+use autoradio_machine::{MountName, NodeId};
+use autoradio_placement::{
+    ClusterView,
+    fitness::{fitness, is_alive},
+    seeded_hash::{hash, mix},
+    task_assignment,
+};
+
+pub use address::{check_place, check_relay};
+pub use hls::{MediaPlaylist, Segment};
+pub use playlist::{Listed, is_playlist, read_playlist};
+
+/// The second node waits so much longer than the first, the third twice as much: as long as another station may take to answer.
+pub const APART: Duration = Duration::from_millis(1_500);
+
+/// This node's turn to fetch a mount, where `gone` does not do so any more: 0 for the first. Fit nodes come first, then those that
+/// have the mount's log: they hear at once that nothing comes, and know where to go on. `None` where this node is no member.
+#[must_use]
+pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Option<u32> {
+    let seed = hash(mount.as_str());
+    let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|heard| heard.load.mounts.contains_key(mount));
+    let rank = |node: NodeId| (fitness(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
+    task_assignment::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
+}
+
+/// Whether somebody listens to the mount at another node that lives.
+#[must_use]
+pub fn is_heard_elsewhere(view: &ClusterView, mount: &MountName) -> bool {
+    let elsewhere = view.loads.iter().filter(|(node, _)| **node != view.me && is_alive(view, **node));
+    elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).any(|log| log.listeners > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use autoradio_placement::example::{Example, name};
+
+    #[test]
+    fn who_has_the_log_is_first_and_who_is_gone_does_not_count() {
+        let mut it = Example::nodes(5);
+        it.on_air("/a", 2, 7, 10, &[2, 4]);
+        let turn = |it: &Example, me, gone| turn(&ClusterView { me, ..it.view.clone() }, &name("/a"), gone);
+        assert_eq!(turn(&it, 4, Some(2)), Some(0));
+        let mut turns: Vec<_> = [1, 3, 5].into_iter().map(|me| turn(&it, me, Some(2)).unwrap()).collect();
+        turns.sort_unstable();
+        assert_eq!(turns, [1, 2, 3]);
+        it.load(4).ready = false;
+        assert_eq!(turn(&it, 4, Some(2)), Some(3), "it is not fit");
+        assert_eq!(turn(&it, 9, None), None);
+    }
+
+    #[test]
+    fn listeners_of_living_nodes_count() {
+        let mut it = Example::nodes(3);
+        it.on_air("/a", 2, 7, 10, &[1, 2]);
+        assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
+        it.log("/a", 1, 7, 10).listeners = 1;
+        assert!(!is_heard_elsewhere(&it.view(), &name("/a")), "this node knows itself");
+        it.log("/a", 2, 7, 10).listeners = 1;
+        assert!(is_heard_elsewhere(&it.view(), &name("/a")));
+        it.heard(2).age_ms = 60_000;
+        assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
+    }
+}

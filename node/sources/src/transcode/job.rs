@@ -1,0 +1,168 @@
+//! One job of this node: a liquidsoap process and the leases of its outputs.
+//!
+//! Outputs end one by one. liquidsoap cannot drop an output while it runs, so an output that was edited, deleted or taken over
+//! is *retired*: the node discards what liquidsoap sends for it, and the other outputs are not interrupted.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::{Catalog, MountName, Transcode};
+use autoradio_placement::transcode::{Job, Lease, Vacancy, lease};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{leases, run::run};
+use crate::Context;
+
+/// How often a job checks its source and retries storing its leases.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+/// A job whose source has been gone this long ends: it takes memory, and starts within a second.
+const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
+
+/// The state that a job's task shares with the reconciler.
+pub(super) struct Outputs {
+    source: MountName,
+    all: BTreeMap<MountName, Output>,
+    /// Ends the job, and retires all its outputs.
+    stop: CancellationToken,
+}
+
+struct Output {
+    settings: Transcode,
+    retired: CancellationToken,
+    /// Set after a retired output's lease was released. From then on another job may have the mount.
+    is_released: AtomicBool,
+}
+
+impl Outputs {
+    pub(super) fn new(job: &Job, stop: CancellationToken) -> Self {
+        let output = |settings: &Transcode| Output {
+            settings: settings.clone(),
+            retired: stop.child_token(),
+            is_released: AtomicBool::new(false),
+        };
+        let all = job.outputs.iter().map(|(name, settings)| (name.clone(), output(settings))).collect();
+        Self { source: job.source.clone(), all, stop }
+    }
+
+    pub(super) fn stop(&self) -> &CancellationToken {
+        &self.stop
+    }
+
+    pub(super) fn source(&self) -> &MountName {
+        &self.source
+    }
+
+    fn active(&self) -> impl Iterator<Item = (&MountName, &Output)> {
+        self.all.iter().filter(|(_, output)| !output.retired.is_cancelled())
+    }
+
+    /// The job without its retired outputs.
+    pub(super) fn job(&self) -> Job {
+        let outputs = self.active().map(|(name, output)| (name.clone(), output.settings.clone())).collect();
+        Job { source: self.source.clone(), outputs }
+    }
+
+    /// For each output, the token that is cancelled when it is retired.
+    pub(super) fn tokens(&self) -> BTreeMap<MountName, CancellationToken> {
+        self.all.iter().map(|(name, output)| (name.clone(), output.retired.clone())).collect()
+    }
+
+    /// The mounts that no other job of this node may take.
+    pub(super) fn reserved(&self) -> Vec<&MountName> {
+        self.all
+            .iter()
+            .filter(|(_, output)| !output.is_released.load(Ordering::Acquire))
+            .map(|(name, _)| name)
+            .collect()
+    }
+
+    /// Releases the leases of the outputs that were retired since the last call.
+    async fn release_retired(&self, ctx: &Context) {
+        let is_due = |output: &Output| output.retired.is_cancelled() && !output.is_released.load(Ordering::Acquire);
+        let due: Vec<_> = self.all.iter().filter(|(_, output)| is_due(output)).collect();
+        let names = due.iter().map(|(name, _)| *name).collect();
+        leases::release(ctx, names).await;
+        due.iter().for_each(|(_, output)| output.is_released.store(true, Ordering::Release));
+    }
+}
+
+/// Why liquidsoap cannot run a job on this node.
+pub(super) struct Failure {
+    /// The outputs that the job had then.
+    pub(super) job: Job,
+    pub(super) why: String,
+}
+
+/// Acquires the leases, and transcodes until no output is left. `stored` is the store as it was when the vacancy was found.
+///
+/// # Errors
+/// liquidsoap exited several times in a row.
+pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, outputs: &Outputs) -> Result<(), Failure> {
+    if !leases::acquire(ctx, vacancy, stored).await {
+        return Ok(());
+    }
+    retire_outdated(ctx, outputs);
+    let names = outputs.active().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
+    tracing::info!(source = %outputs.source, outputs = names, "transcoding");
+    let transcode = async {
+        let ended = run(ctx, outputs).await.map_err(|why| Failure { job: outputs.job(), why });
+        outputs.stop.cancel();
+        ended
+    };
+    let (ended, _, ()) =
+        tokio::join!(transcode, outputs.stop.run_until_cancelled(watch(ctx, outputs)), keep_leases(ctx, outputs));
+    // After liquidsoap has exited, so that two never run at once.
+    outputs.release_retired(ctx).await;
+    tracing::info!(source = %outputs.source, outputs = names, "transcoding has ended on this node");
+    ended
+}
+
+/// Retires outputs as the catalog changes, and ends the job when it has no output or no source.
+async fn watch(ctx: &Context, outputs: &Outputs) {
+    let (mut catalogs, mut source_seen) = (ctx.raft.watch_catalog(), Instant::now());
+    while !matches!(timeout(POLL_EVERY, catalogs.changed()).await, Ok(Err(_))) {
+        if ctx.raft.catalog().origins.contains_key(&outputs.source) {
+            source_seen = Instant::now();
+        }
+        if source_seen.elapsed() >= SOURCE_GONE_MAX {
+            break;
+        }
+        retire_outdated(ctx, outputs);
+    }
+    outputs.stop.cancel();
+}
+
+fn retire_outdated(ctx: &Context, outputs: &Outputs) {
+    let catalog = ctx.raft.catalog();
+    let is_outdated = |name, output: &Output| match lease(&catalog, ctx.raft.node_id(), name, &output.settings) {
+        Lease::Held => false,
+        // The node's own lease ran out, for example during a partition, and no other node has taken the mount.
+        Lease::Expired if leases::may_be_provisional(ctx) => {
+            leases::report(ctx, name, catalog.revision);
+            false
+        }
+        Lease::Expired | Lease::Lost => true,
+    };
+    let outdated: Vec<_> = outputs.active().filter(|(name, output)| is_outdated(name, output)).collect();
+    if outdated.len() == outputs.active().count() {
+        return outputs.stop.cancel();
+    }
+    for (name, output) in outdated {
+        tracing::info!(mount = %name, "no longer transcoded by this process: it was edited, deleted or taken over");
+        output.retired.cancel();
+    }
+}
+
+/// Stores provisional leases and releases those of retired outputs, until the job stops. A write is never abandoned halfway, so
+/// that the final release sees its result.
+async fn keep_leases(ctx: &Context, outputs: &Outputs) {
+    while outputs.stop.run_until_cancelled(sleep(POLL_EVERY)).await.is_some() && !outputs.stop.is_cancelled() {
+        outputs.release_retired(ctx).await;
+        let active = outputs.active().map(|(name, _)| name).collect();
+        leases::store_provisional(ctx, active).await;
+    }
+}

@@ -1,0 +1,127 @@
+//! The leases of transcoding mounts. A lease that cannot be stored is *provisional*: the node only lists it in its claim
+//! reports, and stores it when a majority is back (invariant 5).
+
+use std::time::Duration;
+
+use crate::Context;
+use autoradio_machine::{
+    Catalog, Command, Level, Machine, MountName, Response, Revision, Transcoder, TxnRequest, claim_transcoding,
+    release_transcoding,
+};
+use autoradio_placement::{
+    link,
+    transcode::{Vacancy, provisional_revision},
+};
+use tokio::time::{sleep, timeout};
+
+/// How long a write may take before the node goes on without it.
+const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long a provisional lease is reported before liquidsoap starts. If two nodes take one at the same time, the loser
+/// usually learns of it by then.
+const SETTLE: Duration = Duration::from_millis(250);
+
+#[derive(PartialEq, Eq)]
+enum Write {
+    Stored,
+    /// A comparison failed: another write came first.
+    Conflict,
+    /// There is no leader, or the write failed or timed out.
+    Unavailable,
+}
+
+/// Whether every member understands provisional leases.
+pub(super) fn may_be_provisional(ctx: &Context) -> bool {
+    ctx.raft.read(Machine::level) >= Level::FOURTH
+}
+
+/// Acquires the leases of all mounts of a vacancy, or none. `stored` is the store as it was when the vacancy was found.
+pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) -> bool {
+    match store(ctx, stored, vacancy.expected.keys().collect()).await {
+        Write::Stored => return true,
+        Write::Conflict => return false,
+        Write::Unavailable => {}
+    }
+    if !may_be_provisional(ctx) || !ctx.raft.claims().is_informed() {
+        return false;
+    }
+    let Some(revision) = provisional_revision(&ctx.raft.catalog(), ctx.raft.node_id(), vacancy) else { return false };
+    vacancy.expected.keys().for_each(|name| report(ctx, name, revision));
+    sleep(link::timeout(SETTLE, ctx.peers.longest_round_trip(), 1)).await;
+    true
+}
+
+/// Takes a provisional lease.
+pub(super) fn report(ctx: &Context, mount: &MountName, revision: Revision) {
+    ctx.raft.claims().edit(mount, |report| report.transcoding = Some(revision));
+}
+
+/// The revision of this node's provisional lease.
+fn reported(ctx: &Context, mount: &MountName) -> Option<Revision> {
+    ctx.raft.claims().own().get(mount)?.transcoding
+}
+
+fn withdraw(ctx: &Context, mount: &MountName) {
+    if reported(ctx, mount).is_some() {
+        ctx.raft.claims().edit(mount, |report| report.transcoding = None);
+    }
+}
+
+/// Tries to store this node's provisional leases of these mounts, and stops reporting those that are stored.
+pub(super) async fn store_provisional(ctx: &Context, mounts: Vec<&MountName>) {
+    // In this order: if a rival's lease is stored between the two reads, the comparison fails.
+    let (stored, in_force, me) = (ctx.raft.claims().stored(), ctx.raft.catalog(), ctx.raft.node_id());
+    let mut due = Vec::new();
+    for name in mounts {
+        let Some(revision) = reported(ctx, name) else { continue };
+        // An earlier stored lease of this node may hang on a node lease that is about to expire.
+        if stored.transcoders.get(name).is_some_and(|lease| lease.node == me && lease.revision > revision) {
+            withdraw(ctx, name);
+        } else if in_force.transcoders.get(name).is_some_and(|lease| lease.node == me) {
+            due.push(name);
+        }
+    }
+    if !due.is_empty() && store(ctx, &stored, due).await == Write::Stored {
+        tracing::info!("provisional transcoding leases were stored");
+    }
+}
+
+/// Releases this node's leases of these mounts. The reconciler finds a stored one that could not be deleted.
+pub(super) async fn release(ctx: &Context, mounts: Vec<&MountName>) {
+    let mut txn = TxnRequest { compare: Vec::new(), success: Vec::new(), failure: Vec::new() };
+    let stored = ctx.raft.claims().stored();
+    for name in mounts {
+        withdraw(ctx, name);
+        if let Some(lease) = stored.transcoders.get(name).filter(|lease| lease.node == ctx.raft.node_id()) {
+            let one = release_transcoding([name], lease.revision);
+            txn.compare.extend(one.compare);
+            txn.success.extend(one.success);
+        }
+    }
+    if !txn.success.is_empty() && write(ctx, txn).await != Write::Stored {
+        tracing::debug!("transcoding leases could not be released yet");
+    }
+}
+
+/// Stores leases of this node, if their keys are still as in `stored`.
+async fn store(ctx: &Context, stored: &Catalog, mounts: Vec<&MountName>) -> Write {
+    let Some(node_lease) = ctx.raft.node_lease() else { return Write::Unavailable };
+    let transcoder = Transcoder { node: ctx.raft.node_id(), name: ctx.config.name.clone() };
+    let revision = |name: &MountName| stored.transcoders.get(name).map_or(0, |lease| lease.revision);
+    let txn = claim_transcoding(mounts.into_iter().map(|name| (name, revision(name))), &transcoder, node_lease);
+    write(ctx, txn).await
+}
+
+async fn write(ctx: &Context, txn: TxnRequest) -> Write {
+    if !ctx.raft.has_majority() {
+        return Write::Unavailable;
+    }
+    let limit = ctx.peers.consensus_timeout(STORE_TIMEOUT);
+    let why = match timeout(limit, ctx.raft.propose(Command::Txn(txn))).await {
+        Ok(Ok(proposed)) if matches!(proposed.response, Response::Txn { succeeded: true, .. }) => return Write::Stored,
+        Ok(Ok(_)) => return Write::Conflict,
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => format!("no response in {limit:.1?}"),
+    };
+    tracing::debug!(%why, "transcoding leases could not be written");
+    Write::Unavailable
+}

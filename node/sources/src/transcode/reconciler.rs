@@ -1,0 +1,175 @@
+//! Starts a job for the transcoding mounts that no node makes, when it is this node's turn. Every wait for the store, for
+//! another node or for liquidsoap happens in a task of its own, so no mount delays another.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::{Catalog, MountName, NodeId};
+use autoradio_placement::{
+    ClusterView,
+    transcode::{Vacancy, vacancies, wait},
+};
+use autoradio_stream::{
+    mount_index::{Dependents, Mounts, changes},
+    origin::Claims,
+    problems::Problem,
+};
+use tokio::{
+    task::JoinHandle,
+    time::{MissedTickBehavior, interval},
+};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{
+    holders::Holders,
+    job::{Failure, Outputs, work},
+    leases,
+};
+use crate::Context;
+
+/// How often vacancies are checked.
+const EVERY: Duration = Duration::from_millis(250);
+/// A mount whose liquidsoap keeps exiting is left to other nodes for this long.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+
+/// A task that runs a job, or releases leftover leases.
+struct Task {
+    outputs: Arc<Outputs>,
+    handle: JoinHandle<Result<(), Failure>>,
+    _stop: DropGuard,
+}
+
+#[derive(Default)]
+struct Reconciler {
+    /// The mounts that `outputs` was built from.
+    mounts: Mounts,
+    /// The transcoding mounts, by source.
+    outputs: Dependents,
+    tasks: Vec<Task>,
+    holders: Holders,
+    vacant_since: BTreeMap<MountName, Instant>,
+    /// The mounts of a process that kept exiting. Each gets a process of its own until it is edited, because any of them may be
+    /// the cause.
+    isolated: BTreeSet<MountName>,
+    /// The mounts whose own process kept exiting, and when to retry them.
+    failed: BTreeMap<MountName, (Instant, Problem)>,
+}
+
+/// Runs until `stop`.
+pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
+    let mut catalogs = ctx.raft.watch_catalog();
+    let mut tick = interval(EVERY);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reconciler = Reconciler::default();
+    loop {
+        reconciler.index(&ctx.raft.catalog());
+        tokio::select! {
+            _ = tick.tick(), if !reconciler.is_idle() => {}
+            () = reconciler.holders.probed() => {}
+            changed = catalogs.changed() => if changed.is_err() { return },
+            () = stop.cancelled() => break,
+        }
+        for task in std::mem::take(&mut reconciler.tasks) {
+            if task.handle.is_finished() { reconciler.finish(ctx, task).await } else { reconciler.tasks.push(task) }
+        }
+        reconciler.fill_vacancies(ctx, claims, &stop);
+    }
+    for task in std::mem::take(&mut reconciler.tasks) {
+        reconciler.finish(ctx, task).await;
+    }
+}
+
+impl Reconciler {
+    fn index(&mut self, catalog: &Catalog) {
+        for change in changes(&self.mounts, &catalog.mounts) {
+            self.outputs.update(&change, |mount| mount.transcode.as_ref().map(|made| &made.source));
+            if change.old.map(|mount| &mount.transcode) != change.new.map(|mount| &mount.transcode) {
+                self.isolated.remove(change.name);
+                self.failed.remove(change.name);
+            }
+        }
+        self.mounts = catalog.mounts.clone();
+    }
+
+    /// Whether there is nothing to do until the store changes.
+    fn is_idle(&self) -> bool {
+        self.tasks.is_empty() && self.outputs.is_empty()
+    }
+
+    /// Whether the source of any transcoding mount has a claim or a log. If not, the mounts need not be searched for vacancies.
+    fn has_input(&self, view: &ClusterView) -> bool {
+        let logs = view.loads.values().flat_map(|heard| heard.load.mounts.keys());
+        view.catalog.origins.keys().chain(logs).any(|name| self.outputs.of(name).next().is_some())
+    }
+
+    /// Waits for a task that has ended or was told to stop.
+    async fn finish(&mut self, ctx: &Context, task: Task) {
+        let Failure { job, why } = match task.handle.await {
+            Ok(Ok(())) => return,
+            Ok(Err(failure)) => failure,
+            Err(error) => {
+                leases::release(ctx, task.outputs.reserved()).await;
+                Failure { job: task.outputs.job(), why: error.to_string() }
+            }
+        };
+        self.isolated.extend(job.outputs.keys().cloned());
+        if job.outputs.len() > 1 {
+            return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting one for each output");
+        }
+        for mount in job.outputs.into_keys() {
+            let problem = ctx.problems.raise(&format!("{mount} cannot be made here: liquidsoap {why}"));
+            self.failed.insert(mount, (Instant::now() + RETRY_AFTER, problem));
+        }
+    }
+
+    fn fill_vacancies(&mut self, ctx: &Context, claims: &Claims, stop: &CancellationToken) {
+        // In this order: if a lease is stored between the two reads, the comparison with `stored` fails. The view's own
+        // catalog may be older than both.
+        let stored = ctx.raft.claims().stored();
+        let view = ClusterView { catalog: ctx.raft.catalog(), ..ClusterView::clone(&ctx.view.now()) };
+        self.holders.poll(claims, &view);
+        self.index(&view.catalog);
+        self.failed.retain(|_, (retry_at, _)| *retry_at > Instant::now());
+        let reserved: BTreeSet<&MountName> = self.tasks.iter().flat_map(|task| task.outputs.reserved()).collect();
+        // A lease of this node without a job is left over from before a restart, or could not be released.
+        let is_vacant = |name: &MountName, holder: Option<NodeId>| match holder {
+            _ if reserved.contains(name) => false,
+            Some(node) if node == view.me => true,
+            _ if self.failed.contains_key(name) => false,
+            holder => holder.is_none_or(|node| self.holders.is_gone(&view, node)),
+        };
+        let is_isolated = |name: &MountName| self.isolated.contains(name);
+        let vacant = if self.has_input(&view) { vacancies(&view, is_vacant, is_isolated) } else { Vec::new() };
+        let before = std::mem::take(&mut self.vacant_since);
+        for vacancy in vacant {
+            let names = || vacancy.job.outputs.keys();
+            let wait = wait(&view, &vacancy).filter(|_| !names().any(|name| self.failed.contains_key(name)));
+            let since = names().filter_map(|name| before.get(name)).min().copied().unwrap_or_else(Instant::now);
+            let is_own = |name| view.catalog.transcoders.get(name).is_some_and(|lease| lease.node == view.me);
+            match wait {
+                Some(wait) if since.elapsed() >= wait => self.spawn(ctx, vacancy, Some(stored.clone()), stop),
+                // No other node takes a lease from a node that is alive.
+                None if names().any(is_own) && ctx.raft.has_majority() => self.spawn(ctx, vacancy, None, stop),
+                _ => self.vacant_since.extend(names().map(|name| (name.clone(), since))),
+            }
+        }
+    }
+
+    /// With `stored`, runs the job. Without, only releases this node's leases of its mounts.
+    fn spawn(&mut self, ctx: &Context, vacancy: Vacancy, stored: Option<Catalog>, stop: &CancellationToken) {
+        let stop = stop.child_token();
+        let outputs = Arc::new(Outputs::new(&vacancy.job, stop.clone()));
+        let (own_ctx, own_outputs) = (ctx.clone(), outputs.clone());
+        let handle = ctx.tasks.spawn(async move {
+            if let Some(stored) = stored {
+                return work(&own_ctx, &vacancy, &stored, &own_outputs).await;
+            }
+            leases::release(&own_ctx, own_outputs.reserved()).await;
+            Ok(())
+        });
+        self.tasks.push(Task { outputs, handle, _stop: stop.drop_guard() });
+    }
+}

@@ -1,0 +1,93 @@
+//! One job: liquidsoap, started again where it ends.
+
+use std::time::{Duration, Instant};
+
+use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
+use tokio::time::{MissedTickBehavior, interval, sleep};
+
+use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
+use crate::Context;
+use crate::transcode::{
+    script::{Front, script},
+    transcoders::USER,
+};
+
+/// Waits between restarts: the first, and the longest.
+const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
+/// One that ran for so long ended for a reason of the moment.
+const STEADY: Duration = Duration::from_secs(60);
+/// After so many ends in a row another node may have more luck.
+const FAILURES_MAX: u32 = 3;
+/// How often titles are looked at, and whether it sends.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// One that sends nothing for so long, though its source does, is started anew. It connects again by itself after three seconds.
+const MUTE_MAX: Duration = Duration::from_secs(20);
+
+/// Runs until told to stop.
+///
+/// # Errors
+/// Why it ended again and again.
+pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
+    let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
+    loop {
+        let began = Instant::now();
+        let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
+        ctx.metrics.transcoder_failures_total.inc();
+        if began.elapsed() >= STEADY {
+            backoff.reset();
+            failures = 0;
+        }
+        failures += 1;
+        if failures >= FAILURES_MAX {
+            return Err(why);
+        }
+        let wait = backoff.step();
+        tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder ended; starting it again");
+        if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// `None` where it was told to stop, else why it ended.
+async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
+    let (job, stop) = (outputs.job(), outputs.stop());
+    if stop.is_cancelled() {
+        return None;
+    }
+    let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("it is not installed any more".into()) };
+    let Some(front) = ctx.config.http_listen.first() else { return Some("this node has no front".into()) };
+    let password = match Password::random() {
+        Ok(password) => password,
+        Err(error) => return Some(format!("no password can be made for it: {error}")),
+    };
+    let admitted = ctx.transcoders.admit(password, job.source.clone(), outputs.tokens());
+    let front = Front { address: reachable(*front), user: USER, password: admitted.password().reveal() };
+    let mut running = match liquidsoap.start(&script(&front, &job)).await {
+        Ok(running) => running,
+        Err(error) => return Some(format!("it cannot be started: {error}")),
+    };
+    ctx.metrics.transcoder_starts_total.inc();
+    let mut looks = interval(LOOK_EVERY);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let clock = ctx.on_air.clock();
+    let mut sent = clock.now();
+    loop {
+        tokio::select! {
+            why = running.ended() => return Some(why),
+            () = stop.cancelled() => {
+                running.end().await;
+                return None;
+            }
+            _ = looks.tick() => {}
+        }
+        titles::carry(ctx, &outputs.job());
+        let source_sends = ctx.on_air.get(&job.source).is_some_and(|live| live.live());
+        if admitted.sending() > 0 || !source_sends {
+            sent = clock.now();
+        } else if clock.now().saturating_sub(sent) >= MUTE_MAX {
+            running.end().await;
+            return Some(format!("it sent nothing for {MUTE_MAX:?}, though its source did"));
+        }
+    }
+}

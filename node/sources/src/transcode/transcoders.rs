@@ -1,0 +1,190 @@
+//! The transcoders that this node runs, as its front and its reports know them.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use autoradio_icy::head::RequestHead;
+use autoradio_machine::MountName;
+use autoradio_placement::transcode::TranscoderLoad;
+use autoradio_runtime::child::Password;
+use tokio_util::sync::CancellationToken;
+
+/// The user that transcoders log in as.
+pub(crate) const USER: &str = "autoradio";
+
+const UNPOISONED: &str = "nothing panics while it holds the transcoders";
+
+/// The transcoders that this node runs. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Transcoders {
+    running: Arc<Mutex<Vec<Arc<Transcoder>>>>,
+    told: Arc<Mutex<TranscoderLoad>>,
+}
+
+/// One run of one: what it may do at this node's front, and nowhere else.
+#[derive(Debug)]
+pub(crate) struct Transcoder {
+    password: Password,
+    source: MountName,
+    /// An output's token is cancelled when the output is retired.
+    outputs: BTreeMap<MountName, CancellationToken>,
+    sending: AtomicU32,
+}
+
+/// Lets a transcoder in for as long as it lives.
+#[derive(Debug)]
+pub struct Admitted {
+    all: Transcoders,
+    transcoder: Arc<Transcoder>,
+}
+
+/// A mount that a transcoder sends, for as long as it does.
+#[derive(Debug)]
+pub struct Sending {
+    transcoder: Arc<Transcoder>,
+    retired: CancellationToken,
+}
+
+impl Transcoders {
+    /// What this node says of them.
+    #[must_use]
+    pub fn load(&self) -> TranscoderLoad {
+        self.told.lock().expect(UNPOISONED).clone()
+    }
+
+    /// Changes what is said.
+    pub fn tell(&self, change: impl FnOnce(&mut TranscoderLoad)) {
+        change(&mut self.told.lock().expect(UNPOISONED));
+    }
+
+    /// Lets one in that says this password: it may listen to `source` and send `outputs`.
+    pub fn admit(
+        &self,
+        password: Password,
+        source: MountName,
+        outputs: BTreeMap<MountName, CancellationToken>,
+    ) -> Admitted {
+        let transcoder = Arc::new(Transcoder { password, source, outputs, sending: AtomicU32::new(0) });
+        self.running.lock().expect(UNPOISONED).push(transcoder.clone());
+        Admitted { all: self.clone(), transcoder }
+    }
+
+    fn find(&self, said: &str) -> Option<Arc<Transcoder>> {
+        self.running.lock().expect(UNPOISONED).iter().find(|one| one.password.is(said)).cloned()
+    }
+
+    /// The transcoder that sends this request to a mount that it makes.
+    pub fn sender(
+        &self,
+        http_listen: &[SocketAddr],
+        mount: &MountName,
+        head: &RequestHead,
+        from: IpAddr,
+    ) -> Option<Sending> {
+        let (user, password) = head.basic_auth().filter(|(user, _)| user == USER && is_here(http_listen, from))?;
+        drop(user);
+        let transcoder = self.find(&password)?;
+        let retired = transcoder.outputs.get(mount)?.clone();
+        transcoder.sending.fetch_add(1, Ordering::Relaxed);
+        Some(Sending { transcoder, retired })
+    }
+
+    /// Whether it is a transcoder that listens to its source.
+    pub fn is_reader(&self, http_listen: &[SocketAddr], mount: &MountName, head: &RequestHead, from: IpAddr) -> bool {
+        is_here(http_listen, from) && self.find(head.user_agent()).is_some_and(|found| found.source == *mount)
+    }
+}
+
+/// Whether a connection comes from this machine.
+fn is_here(http_listen: &[SocketAddr], from: IpAddr) -> bool {
+    let from = from.to_canonical();
+    from.is_loopback() || http_listen.iter().any(|listen| listen.ip().to_canonical() == from)
+}
+
+impl Sending {
+    /// What it is made of.
+    pub fn source(&self) -> &MountName {
+        &self.transcoder.source
+    }
+
+    /// Whether the mount was edited, deleted or taken over since the transcoder started.
+    pub fn is_retired(&self) -> bool {
+        self.retired.is_cancelled()
+    }
+
+    /// A token that ends the source when its output is retired or the node stops.
+    pub fn stop_token(&self) -> CancellationToken {
+        self.retired.child_token()
+    }
+}
+
+impl Drop for Sending {
+    fn drop(&mut self) {
+        self.transcoder.sending.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Admitted {
+    /// How many of its mounts it sends now, on air or waiting.
+    pub fn sending(&self) -> u32 {
+        self.transcoder.sending.load(Ordering::Relaxed)
+    }
+
+    pub fn password(&self) -> &Password {
+        &self.transcoder.password
+    }
+}
+
+impl Drop for Admitted {
+    fn drop(&mut self) {
+        self.all.running.lock().expect(UNPOISONED).retain(|one| !Arc::ptr_eq(one, &self.transcoder));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_icy::head::{HeadResult, parse_head};
+
+    use super::*;
+
+    fn head(user: &str, password: &str) -> RequestHead {
+        let both = autoradio_icy::head::basic_authorization(user, password);
+        let text = format!("SOURCE /a HTTP/1.0\r\nAuthorization: {both}\r\nUser-Agent: {password}\r\n\r\n");
+        let HeadResult::Head { head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+        head
+    }
+
+    #[test]
+    fn a_transcoder_may_do_what_it_was_started_for_and_from_here_only() {
+        let listen = [([192, 0, 2, 1], 80).into()];
+        let name = |path: &str| MountName::parse(path).unwrap();
+        let (all, password) = (Transcoders::default(), Password::random().unwrap());
+        let outputs = BTreeMap::from(["/a", "/b"].map(|path| (name(path), CancellationToken::new())));
+        let admitted = all.admit(password.clone(), name("/live"), outputs.clone());
+        let right = head(USER, password.reveal());
+        let here: IpAddr = [127, 0, 0, 1].into();
+        let may = |mount: &str, head: &RequestHead, from| all.sender(&listen, &name(mount), head, from).is_some();
+        assert!(may("/a", &right, here) && may("/a", &right, "::ffff:192.0.2.1".parse().unwrap()));
+        assert!(!may("/a", &right, [192, 0, 2, 2].into()), "from another machine");
+        assert!(!may("/live", &right, here), "its source is not its to send");
+        assert!(!may("/a", &head("source", password.reveal()), here) && !may("/a", &head(USER, "wrong"), here));
+        assert!(
+            all.is_reader(&listen, &name("/live"), &right, here) && !all.is_reader(&listen, &name("/a"), &right, here)
+        );
+        assert_eq!(admitted.sending(), 0);
+        let sending = all.sender(&listen, &name("/a"), &right, here);
+        assert_eq!(admitted.sending(), 1);
+        let sibling = all.sender(&listen, &name("/b"), &right, here).unwrap();
+        let stop = sibling.stop_token();
+        outputs[&name("/b")].cancel();
+        assert!(stop.is_cancelled() && sibling.is_retired() && !sending.unwrap().is_retired());
+        drop(admitted);
+        assert!(!may("/a", &right, here), "it has ended");
+    }
+}

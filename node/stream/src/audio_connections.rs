@@ -1,0 +1,140 @@
+//! The connections on which this node receives audio from the others. [`audio_budget`] decides how many there are.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+};
+
+use autoradio_cluster::peer::{Client, PeerError, Peers};
+use autoradio_machine::NodeId;
+use autoradio_placement::{ClusterView, audio_budget, link};
+use tracing_mutex::stdsync::Mutex;
+
+/// All of them, by peer. A connection closes with its last [`Share`]. Clones share the pool.
+#[derive(Clone, Debug, Default)]
+pub struct AudioConnections(Arc<Mutex<Pool>>);
+
+#[derive(Default)]
+struct Pool {
+    used: BTreeMap<NodeId, Vec<Weak<Connection>>>,
+    /// Open connections without a stream.
+    spares: BTreeMap<NodeId, Client>,
+}
+
+impl std::fmt::Debug for Pool {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Pool").field("used", &self.used).finish_non_exhaustive()
+    }
+}
+
+struct Connection {
+    client: Client,
+    bits_per_s: AtomicU64,
+    /// Whether it has failed or stalled, so that it gets no more streams.
+    is_retired: AtomicBool,
+}
+
+/// One stream's part of a connection.
+pub(crate) struct Share {
+    node: NodeId,
+    connection: Arc<Connection>,
+    bits_per_s: u64,
+}
+
+/// The budget of one connection from `node`. Loss counts in the direction of the audio, which that node measures.
+fn budget(view: &ClusterView, node: NodeId) -> u64 {
+    let loss_ppm = link::reported(view, node, view.me).map_or(0, |link| link.loss_ppm);
+    audio_budget::budget_bits_per_s(link::round_trip(view, node), loss_ppm)
+}
+
+fn loads(connections: &[Arc<Connection>]) -> Vec<u64> {
+    connections.iter().map(|connection| connection.bits_per_s.load(Ordering::Relaxed)).collect()
+}
+
+impl AudioConnections {
+    fn with_pool<R>(&self, f: impl FnOnce(&mut Pool) -> R) -> R {
+        f(&mut self.0.lock().expect("nothing panics while it holds the connections"))
+    }
+
+    fn usable(&self, node: NodeId) -> Vec<Arc<Connection>> {
+        let mut usable = self
+            .with_pool(|pool| pool.used.get(&node).into_iter().flatten().filter_map(Weak::upgrade).collect::<Vec<_>>());
+        usable.retain(|connection| !connection.is_retired.load(Ordering::Relaxed));
+        usable
+    }
+
+    /// A client on an open connection to `node`: the spare one, or else the least loaded.
+    pub(crate) fn open_client(&self, node: NodeId) -> Option<Client> {
+        let least_loaded = || self.usable(node).into_iter().min_by_key(|it| it.bits_per_s.load(Ordering::Relaxed));
+        self.with_pool(|pool| pool.spares.get(&node).cloned()).or_else(|| Some(least_loaded()?.client.clone()))
+    }
+
+    /// Keeps a spare connection to each of these nodes, and to no other. A new one opens with its first request.
+    pub(crate) fn spares(&self, peers: &Peers, nodes: &[NodeId]) -> BTreeMap<NodeId, Client> {
+        let new: Vec<_> =
+            nodes.iter().filter_map(|node| Some((*node, peers.new_audio_connection(*node).ok()?))).collect();
+        self.with_pool(|pool| {
+            pool.spares = new.into_iter().map(|(node, new)| (node, pool.spares.remove(&node).unwrap_or(new))).collect();
+            pool.spares.clone()
+        })
+    }
+
+    pub(crate) fn take_spare(&self, node: NodeId) -> Option<Client> {
+        self.with_pool(|pool| pool.spares.remove(&node))
+    }
+
+    /// Room for a stream from `node`, on a new connection if the others are full.
+    pub(crate) fn take(
+        &self,
+        peers: &Peers,
+        view: &ClusterView,
+        node: NodeId,
+        bits_per_s: u64,
+    ) -> Result<Share, PeerError> {
+        let mut usable = self.usable(node);
+        let connection = match audio_budget::place(&loads(&usable), bits_per_s, budget(view, node)) {
+            Some(index) => usable.swap_remove(index),
+            None => {
+                let client = self.take_spare(node).map_or_else(|| peers.new_audio_connection(node), Ok)?;
+                let new =
+                    Arc::new(Connection { client, bits_per_s: AtomicU64::new(0), is_retired: AtomicBool::new(false) });
+                self.with_pool(|pool| {
+                    pool.used.retain(|_, connections| connections.iter().any(|it| it.strong_count() > 0));
+                    pool.used.insert(node, usable.iter().chain([&new]).map(Arc::downgrade).collect());
+                });
+                new
+            }
+        };
+        connection.bits_per_s.fetch_add(bits_per_s, Ordering::Relaxed);
+        Ok(Share { node, connection, bits_per_s })
+    }
+
+    /// Updates a stream's bit rate. Returns whether the stream should move to another connection.
+    pub(crate) fn should_move(&self, view: &ClusterView, share: &mut Share, bits_per_s: u64) -> bool {
+        let load = &share.connection.bits_per_s;
+        load.fetch_add(bits_per_s, Ordering::Relaxed);
+        load.fetch_sub(std::mem::replace(&mut share.bits_per_s, bits_per_s), Ordering::Relaxed);
+        let (load, budget) = (load.load(Ordering::Relaxed), budget(view, share.node));
+        load > budget && audio_budget::should_move(&loads(&self.usable(share.node)), load, bits_per_s, budget)
+    }
+}
+
+impl Share {
+    pub(crate) fn client(&self) -> Client {
+        self.connection.client.clone()
+    }
+
+    /// Gives the connection no more streams. Those that it has stay.
+    pub(crate) fn retire(&self) {
+        self.connection.is_retired.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        self.connection.bits_per_s.fetch_sub(self.bits_per_s, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,105 @@
+//! The clock that seals what listeners are sent, and forgets the logs that nobody wants.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use autoradio_machine::MountName;
+use autoradio_media::Position;
+use autoradio_placement::fallback;
+use imbl::ordmap::DiffItem;
+use tokio_util::sync::CancellationToken;
+
+use crate::context::Context;
+
+/// How often listeners are written to (measured: `docs/benchmarks.md`; players with the default burst bear it).
+const SEAL_EVERY: Duration = Duration::from_secs(1);
+/// Mounts are sealed at different moments, so that not all listeners of a node are written to at once.
+pub(super) const TICK: Duration = Duration::from_millis(125);
+/// A log that nobody wants is kept so long beyond the mount's hold.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// When a mount is sealed next.
+struct Due {
+    at: Instant,
+    /// The newest frame at the last seal.
+    newest: Option<Position>,
+    /// Whether that seal had no new frame. Listeners' buffers are draining then, so the next frame is sealed at once.
+    is_starved: bool,
+}
+
+/// Seals chunks and forgets what nobody wants, until `stop`.
+pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
+    let mut due: BTreeMap<MountName, Due> = BTreeMap::new();
+    let mut tick = tokio::time::interval(TICK);
+    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
+    loop {
+        tokio::select! {
+            _ = tick.tick() => turn(ctx, &mut due),
+            // At once: a mount that was deleted and made anew must not begin with what was there before.
+            Ok(()) = catalogs.changed() => {
+                let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
+                if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
+                    let catalog = ctx.raft.catalog();
+                    ctx.on_air.all().iter().filter(|live| !live.is_in(&catalog)).for_each(|live| {
+                        due.remove(live.name());
+                    });
+                    turn(ctx, &mut due);
+                }
+            }
+            () = stop.cancelled() => return,
+        }
+    }
+}
+
+fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
+    // Sees to it that no time is lost that this process was awake.
+    let _awake = ctx.on_air.clock().now();
+    // Not the view's, which is older: a mount that a source or listener was let in to must not look deleted.
+    let (now, catalog) = (Instant::now(), ctx.raft.catalog());
+    let settings = ctx.view.now().settings.clone();
+    let mut is_news = false;
+    for live in ctx.on_air.all() {
+        let name = live.name();
+        // Most turns end here, before the lookups in the catalog.
+        if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
+            continue;
+        }
+        let known = live.is_in(&catalog);
+        let hold = || {
+            catalog.mounts.get(name).map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings))
+        };
+        let idle = live.listeners() == 0
+            && live.source().is_none()
+            && live.silent_for().is_none_or(|silent| silent > hold() + IDLE_MAX)
+            // Of another node's: whoever copies it has it.
+            && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
+        if !known {
+            live.end();
+            is_news = true;
+            ctx.on_air.remove(&live);
+        }
+        if !known || (idle && ctx.on_air.remove_unused(&live)) {
+            due.remove(name);
+            continue;
+        }
+        if live.awaits_backlog() {
+            live.skip_backlog(catalog.mounts.get(name).map(AsRef::as_ref));
+            continue;
+        }
+        // A constant rhythm: a turn that came late does not shift the next.
+        let next = due.entry(name.clone()).or_insert(Due { at: now, newest: None, is_starved: false });
+        if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {
+            let newest = live.newest();
+            live.seal();
+            is_news |= live.listeners() > 0;
+            let at = (next.at.min(now) + SEAL_EVERY).max(now + SEAL_EVERY / 2);
+            *next = Due { at, newest, is_starved: newest == next.newest };
+        }
+    }
+    if is_news {
+        ctx.on_air.tell_sealed();
+    }
+}

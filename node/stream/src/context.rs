@@ -1,0 +1,32 @@
+//! What origins and replication need from the rest of the node.
+
+use std::{path::PathBuf, sync::Arc};
+
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_runtime::supervisor::Lasting;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{Metrics, logs::OnAir};
+
+/// The handles shared by origins and replication. Cheap to clone.
+#[derive(Clone)]
+pub struct Context {
+    /// The node's data directory.
+    pub data_dir: PathBuf,
+    /// The replicated state, and the handle that changes it.
+    pub raft: RaftHandle,
+    /// The current view of the cluster.
+    pub view: ViewHandle,
+    /// Connections to the other nodes.
+    pub peers: Peers,
+    /// This node's mount logs.
+    pub on_air: OnAir,
+    /// The metrics of this crate.
+    pub metrics: Arc<Metrics>,
+    /// Cancelled when the node stops.
+    pub stop: CancellationToken,
+    /// Owns tasks that end by themselves.
+    pub tasks: TaskTracker,
+    /// Restarts tasks that must run for as long as the node does.
+    pub lasting: Lasting,
+}

@@ -1,0 +1,53 @@
+//! Finds the mounts that are starved while this node has no majority. The rules are in `autoradio_policy::isolation`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use autoradio_machine::MountName;
+use autoradio_placement::isolation::{ISOLATED_AFTER, Local, is_starved};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use crate::context::Context;
+
+/// Short beside the seconds that it takes a mount to starve.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// Runs until `stop`. It examines no mount while there is a majority.
+pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
+    let (clock, mut wanted_since) = (ctx.on_air.clock(), BTreeMap::new());
+    let mut majority_seen = clock.now();
+    while stop.run_until_cancelled(sleep(POLL_EVERY)).await.is_some() {
+        let now = clock.now();
+        if ctx.raft.has_majority() {
+            majority_seen = now;
+            wanted_since.clear();
+        }
+        let is_isolated = now.saturating_sub(majority_seen) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
+        ctx.on_air.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
+    }
+}
+
+/// `wanted_since` has the time since which each mount has had listeners.
+fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now: Duration) -> BTreeSet<MountName> {
+    let (view, stored, logs) = (ctx.view.now(), ctx.raft.claims().stored(), ctx.on_air.all());
+    let since = |name: MountName| (name.clone(), wanted_since.get(&name).copied().unwrap_or(now));
+    *wanted_since = ctx.on_air.with_listeners().into_iter().map(since).collect();
+    let local = |name: &MountName| {
+        let live = ctx.on_air.get(name);
+        Local {
+            has_source: live.as_ref().is_some_and(|live| live.source().is_some()),
+            silent_for: live.and_then(|live| live.silent_for()),
+            wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),
+        }
+    };
+    let candidates = logs.iter().map(|live| live.name()).chain(stored.origins.keys());
+    let starved: BTreeSet<_> =
+        candidates.filter(|name| is_starved(&view, &stored, name, local(name))).cloned().collect();
+    for mount in starved.iter().filter(|mount| !ctx.on_air.isolation().is_starved(mount)) {
+        tracing::warn!(%mount, "no majority and no audio: turning listeners away until either returns");
+    }
+    starved
+}

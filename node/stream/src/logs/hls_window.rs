@@ -1,0 +1,202 @@
+//! A mount's last segments on this node, each made once, and the playlist of them.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use autoradio_icy::paths::hls_folder_uri as folder_uri;
+use autoradio_machine::MountName;
+use autoradio_media::{
+    FLICKS_PER_S, MountLog, Position,
+    hls::{SEGMENT_S, Segment, playlist},
+};
+use autoradio_placement::{ClusterView, followers::is_replicated};
+use bytes::Bytes;
+use tokio::time::Instant;
+use tracing_mutex::stdsync::Mutex;
+
+use super::{Listening, LiveMount};
+
+/// Segments in a playlist. A node that nobody has asked yet must be able to make them all of its log.
+const LISTED_MAX: usize = 4;
+/// Those that are kept: as long again after they were listed (RFC 8216 §6.2.2), and the one that is not listed yet.
+const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
+/// A node that does not have a segment so long after this one is not waited for: players hold two more.
+const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
+/// After a partition, the other side's numbers may be this far behind the playlist, which then waits for them. If they are
+/// further behind, the playlist starts again, because players would run dry meanwhile.
+const NUMBERS_BEHIND_MAX: u64 = 2;
+/// However many ask, the log is looked at no more often.
+const FRESH_FOR: Duration = Duration::from_millis(100);
+
+/// Segments that follow each other, up to the newest that may be listed.
+#[derive(Default)]
+pub struct Listed {
+    pub segments: Vec<Segment>,
+    /// Whether the log was behind the others' when they were taken from it.
+    pub is_behind: bool,
+    /// Their playlist, and the mount under whose name it was asked for first: a sibling's is read under two.
+    playlist: OnceLock<(MountName, Bytes)>,
+}
+
+impl Listed {
+    /// The media playlist of this mount.
+    pub fn playlist(&self, mount: &MountName) -> Bytes {
+        let write = || Bytes::from(playlist::media(&folder_uri(mount), &self.segments));
+        let (whose, text) = self.playlist.get_or_init(|| (mount.clone(), write()));
+        if whose == mount { text.clone() } else { write() }
+    }
+}
+
+/// A mount's last segments. Its log is copied to this node for as long as this lives.
+pub struct Window {
+    live: Arc<LiveMount>,
+    _copied: Listening,
+    made: Mutex<Made>,
+}
+
+#[derive(Default)]
+struct Made {
+    /// By number, with when each was made.
+    segments: BTreeMap<u64, (Instant, Segment)>,
+    /// Segments whose numbers the log has used again. A playlist may have named them, with their checksums.
+    replaced: VecDeque<Segment>,
+    listed: Arc<Listed>,
+    looked_at: Option<Instant>,
+}
+
+impl Window {
+    pub fn new(live: Arc<LiveMount>, listening: Listening) -> Self {
+        Self { live, _copied: listening.as_probe(), made: Mutex::default() }
+    }
+
+    pub fn live(&self) -> &Arc<LiveMount> {
+        &self.live
+    }
+
+    /// What a playlist has now.
+    pub fn listed(&self, view: &ClusterView) -> Arc<Listed> {
+        self.fresh(view, |made| made.listed.clone())
+    }
+
+    /// The first segment that is the wanted one, listed or not: another node may have listed it.
+    pub fn find(&self, view: &ClusterView, is_wanted: impl Fn(&Segment) -> bool) -> Option<Segment> {
+        self.fresh(view, |made| made.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
+    }
+
+    /// The segment with this number, and with this checksum if one is given.
+    pub fn segment(&self, view: &ClusterView, number: u64, checksum: Option<u32>) -> Option<Segment> {
+        self.fresh(view, |made| made.segment(number, checksum).cloned())
+    }
+
+    fn fresh<R>(&self, view: &ClusterView, read: impl FnOnce(&Made) -> R) -> R {
+        let (mut made, now) = (self.made.lock().expect("nothing panics while it holds the segments"), Instant::now());
+        if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
+            made.looked_at = Some(now);
+            // A playlist cannot grow backwards, so it waits for the older frames.
+            let lacks_history = self.live.request_history();
+            let is_behind = lacks_history || self.live.is_behind(view);
+            if !lacks_history {
+                self.live.with_log(|log| made.follow(log, now));
+            }
+            made.list(now, is_behind, |end, is_overdue| {
+                is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue)
+            });
+        }
+        read(&made)
+    }
+}
+
+impl Made {
+    fn segment(&self, number: u64, checksum: Option<u32>) -> Option<&Segment> {
+        let current = self.segments.get(&number).map(|(_, segment)| segment);
+        let Some(checksum) = checksum else { return current };
+        let mut all = current.into_iter().chain(&self.listed.segments).chain(&self.replaced);
+        all.find(|segment| segment.mark.number == number && segment.checksum == checksum)
+    }
+
+    /// Makes the segments that have become whole.
+    fn follow(&mut self, log: &MountLog, now: Instant) {
+        let open = log.marks().next_back().map_or(u64::MAX, |mark| mark.number);
+        // A number is used again if the next origin lacked a dead origin's last frames, or was on the other side of a partition.
+        let is_replaced = |number: u64, segment: &Segment| {
+            number >= open
+                || log.mark(number).is_some_and(|mark| *mark != segment.mark)
+                || log.mark(number + 1).is_some_and(|next| next.frame != segment.end)
+        };
+        // Where the numbers jump, the mount was off the air: nobody starts before that.
+        let mut steps = log.marks().rev().zip(log.marks().rev().skip(1));
+        let first = steps.find(|(mark, before)| mark.number != before.number + 1).map_or(0, |(mark, _)| mark.number);
+        self.segments.retain(|number, (_, segment)| {
+            let is_current = *number >= first && !is_replaced(*number, segment);
+            if !is_current {
+                self.replaced.push_front(segment.clone());
+            }
+            is_current
+        });
+        self.replaced.truncate(LISTED_MAX);
+        for mark in log.marks().rev().take(KEPT_MAX).filter(|mark| mark.number >= first) {
+            if !self.segments.contains_key(&mark.number) {
+                let segment = Segment::of(log, mark.number).filter(|segment| fits_timeline(log, segment));
+                self.segments.extend(segment.map(|segment| (mark.number, (now, segment))));
+            }
+        }
+        while self.segments.len() > KEPT_MAX {
+            self.segments.pop_first();
+        }
+        let may_go_on = first..=open.saturating_add(NUMBERS_BEHIND_MAX);
+        if self.listed.segments.last().is_some_and(|last| !may_go_on.contains(&last.mark.number)) {
+            self.listed = Arc::default();
+        }
+    }
+
+    /// Updates the playlist. It only moves forward, and never gives a listed number another URL (RFC 8216 §6.2.1).
+    fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
+        let before = &self.listed.segments;
+        // What was listed stays so, whatever is heard of the others since.
+        let ready = self.segments.values().rev().skip_while(|(at, it)| {
+            before.last().is_none_or(|last| last.end != it.end) && !may_list(it.end, now >= *at + OVERDUE_AFTER)
+        });
+        let contradicts = |segment: &Segment| {
+            before.first().is_some_and(|first| segment.mark.number < first.mark.number)
+                || before.iter().any(|old| old.mark.number == segment.mark.number && old.checksum != segment.checksum)
+        };
+        let mut listed: Vec<Segment> = Vec::new();
+        for (_, segment) in ready.take(LISTED_MAX) {
+            if contradicts(segment) || listed.last().is_some_and(|next| !leads_to(segment, next)) {
+                break;
+            }
+            listed.push(segment.clone());
+        }
+        listed.reverse();
+        let last = |segments: &[Segment]| segments.last().map(|segment| segment.mark.number);
+        if last(&listed) > last(before) {
+            self.listed = Arc::new(Listed { segments: listed, is_behind, playlist: OnceLock::new() });
+        } else if is_behind != self.listed.is_behind {
+            self.listed = Arc::new(Listed { segments: before.clone(), is_behind, playlist: OnceLock::new() });
+        }
+    }
+}
+
+/// Whether one playlist can have both. No player goes on from one codec to another, and a playlist can only count discontinuities up.
+fn leads_to(segment: &Segment, next: &Segment) -> bool {
+    segment.mark.number + 1 == next.mark.number
+        && segment.end == next.mark.frame
+        && segment.track.codec == next.track.codec
+        && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
+}
+
+/// A segment that ends at a mark from the other side of a partition may be up to twice as long as a playlist allows.
+fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
+    let end_flicks = segment.mark.start_flicks.saturating_add(segment.duration_flicks);
+    let next = log.mark(segment.mark.number + 1);
+    next.is_some_and(|next| {
+        next.start_flicks.saturating_add(FLICKS_PER_S / 2) > end_flicks
+            || segment.duration_flicks < SEGMENT_S * FLICKS_PER_S + FLICKS_PER_S / 2
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,34 @@
+//! Whether this node is isolated, and which mounts are starved here. `isolation_monitor.rs` keeps it current.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::MountName;
+use autoradio_placement::isolation::REPORTED_MAX;
+use autoradio_watched::Watched;
+use tokio::sync::watch;
+
+/// The starved mounts; `None` while the node is not isolated. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct Isolation(watch::Sender<Option<BTreeSet<MountName>>>);
+
+impl Isolation {
+    pub fn set(&self, starved: Option<BTreeSet<MountName>>) {
+        self.0.send_replace(starved);
+    }
+
+    /// Whether the node has had no majority for longer than an election takes.
+    #[must_use]
+    pub fn is_isolated(&self) -> bool {
+        self.0.look(Option::is_some)
+    }
+
+    pub fn is_starved(&self, mount: &MountName) -> bool {
+        self.0.look(|starved| starved.as_ref().is_some_and(|starved| starved.contains(mount)))
+    }
+
+    /// The starved mounts for the load report.
+    #[must_use]
+    pub fn reported(&self) -> Vec<MountName> {
+        self.0.look(|starved| starved.iter().flatten().take(REPORTED_MAX).cloned().collect())
+    }
+}

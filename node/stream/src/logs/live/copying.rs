@@ -1,0 +1,123 @@
+//! The state of a mount's log as a copy: whether its older frames are still missing, and who copies it from here.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use autoradio_media::{MountLog, Position};
+use autoradio_watched::{News, Watched};
+use tokio::{sync::watch, time::timeout};
+
+use super::{LiveMount, UNPOISONED};
+
+/// How long a subscriber waits for the older frames before it is sent what there is.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default)]
+pub(super) struct Copying {
+    history: watch::Sender<History>,
+    subscribers: AtomicU32,
+    is_leftover: AtomicBool,
+}
+
+/// The frames from before the live edge at which a copy has started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum History {
+    /// They are here, or cannot be had.
+    #[default]
+    Settled,
+    /// They are fetched when it is this mount's turn.
+    Missing,
+    /// An HLS player or another node is waiting for them.
+    Wanted,
+}
+
+/// Guard for a node that copies a mount from this one.
+#[derive(Debug)]
+pub struct Subscriber(Arc<LiveMount>);
+
+impl Subscriber {
+    pub fn new(live: Arc<LiveMount>) -> Self {
+        live.copying.subscribers.fetch_add(1, Ordering::Relaxed);
+        Self(live)
+    }
+
+    pub fn live(&self) -> &LiveMount {
+        &self.0
+    }
+}
+
+impl Drop for Subscriber {
+    fn drop(&mut self) {
+        self.0.copying.subscribers.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl LiveMount {
+    pub(crate) fn has_subscribers(&self) -> bool {
+        self.copying.subscribers.load(Ordering::Relaxed) > 0
+    }
+
+    /// See [`MountLoad::is_leftover`](autoradio_policy::MountLoad::is_leftover).
+    pub(crate) fn is_leftover(&self) -> bool {
+        self.copying.is_leftover.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_leftover(&self, is_leftover: bool) {
+        self.copying.is_leftover.store(is_leftover, Ordering::Relaxed);
+    }
+
+    /// Empties the log, because the upstream has skipped to `first`.
+    pub(crate) fn restart_at(&self, first: Position) {
+        if self.log.write().expect(UNPOISONED).restart_at(first) {
+            self.copying.history.send_replace(History::Missing);
+        }
+    }
+
+    /// Puts the older frames in front of the log, if they were fetched. Returns whether they fit.
+    pub(crate) fn settle_history(&self, older: Option<MountLog>) -> bool {
+        let fits = older.is_some_and(|older| self.log.write().expect(UNPOISONED).prepend(older));
+        self.copying.history.send_replace(History::Settled);
+        fits
+    }
+
+    /// Whether the older frames are still to be fetched.
+    pub fn lacks_history(&self) -> bool {
+        self.copying.history.value() != History::Settled
+    }
+
+    /// [`LiveMount::lacks_history`] for a caller that needs them: they are fetched at once.
+    pub(crate) fn request_history(&self) -> bool {
+        self.copying.history.send_if_modified(|history| {
+            let is_missing = *history == History::Missing;
+            if is_missing {
+                *history = History::Wanted;
+            }
+            is_missing
+        });
+        self.lacks_history()
+    }
+
+    /// Requests the older frames, and waits for them. Returns false if they take too long.
+    pub(crate) async fn wait_for_history(&self) -> bool {
+        !self.request_history()
+            || timeout(HISTORY_TIMEOUT, self.until_history(|it| it == History::Settled)).await.is_ok()
+    }
+
+    pub(crate) async fn until_history_is_missing(&self) {
+        self.until_history(|history| history != History::Settled).await;
+    }
+
+    pub(crate) async fn until_history_is_wanted(&self) {
+        self.until_history(|history| history == History::Wanted).await;
+    }
+
+    async fn until_history(&self, holds: impl Fn(History) -> bool + Send + Sync) {
+        // This mount has the sender, so the channel stays open.
+        let _open = self.copying.history.subscribe().until(|history| holds(*history)).await;
+    }
+}

@@ -1,0 +1,182 @@
+//! A mount's playout clock on this node (`docs/continuity.md`).
+
+use std::time::Duration;
+
+use autoradio_machine::Mount;
+use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+
+use super::{LiveMount, UNPOISONED, Way};
+use crate::logs::Burst;
+
+/// A new listener gets at least this much, whatever the deficit, in microseconds.
+const BURST_US_MIN: i64 = 1_000_000;
+/// A deficit that exceeds the buffer by this much means that players have run dry, and a smaller one that a backlog has arrived.
+const DRY_MARGIN: Duration = Duration::from_millis(1_500);
+/// Listeners are sent what there is of a backlog after this time.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
+/// A lower bit rate is silence, which does not lengthen the burst.
+const BITS_PER_S_MIN: u64 = 24_000;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Playout {
+    clock: PlayoutClock,
+    fork_offset: ForkOffset,
+    /// Whether the newest frames are a fallback's.
+    is_fallback: bool,
+    /// Whether the mount has a fallback, which will repay a deficit.
+    has_fallback: bool,
+    /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
+    needs_merge: bool,
+    /// Since when a backlog is arriving for listeners that have run dry.
+    backlog_since: Option<Duration>,
+}
+
+fn burst_of(settings: Option<&Mount>) -> Burst {
+    settings.and_then(|mount| mount.burst_ms).map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())))
+}
+
+fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u32) -> PlayerBuffer {
+    let bytes_us = if bits_per_s < BITS_PER_S_MIN { 0 } else { burst_bytes as u64 * 8_000_000 / bits_per_s };
+    let [least, most, frame] = [burst_us, burst_us.max(bytes_us), frame_us.into()].map(Duration::from_micros);
+    let buffer = PlayerBuffer { least, most, frame };
+    // With a very short burst, a stall that is tolerated must still be repaid.
+    PlayerBuffer { most: most.max(buffer.stall_limit()), ..buffer }
+}
+
+impl LiveMount {
+    fn with_playout<R>(&self, f: impl FnOnce(&mut Playout) -> R) -> R {
+        f(&mut self.playout.lock().expect(UNPOISONED))
+    }
+
+    /// The time by which the playout clock runs.
+    pub fn playout_time(&self) -> Duration {
+        self.clock.total()
+    }
+
+    /// Calls `f` with the playout clock and its current time.
+    pub fn with_playout_clock<R>(&self, f: impl FnOnce(&mut PlayoutClock, Duration) -> R) -> R {
+        let now = self.playout_time();
+        self.with_playout(|playout| f(&mut playout.clock, now))
+    }
+
+    /// [`PlayoutClock::lead_us`] now.
+    pub fn lead_us(&self) -> Option<i64> {
+        self.with_playout_clock(|clock, now| clock.lead_us(now))
+    }
+
+    /// [`PlayoutClock::deficit`] now.
+    pub fn deficit(&self) -> Option<Duration> {
+        self.with_playout_clock(|clock, now| clock.deficit(now))
+    }
+
+    pub fn set_lead_us(&self, lead_us: i64) {
+        self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
+    }
+
+    /// The lead of this node's listeners. It differs from the clock's after a fork.
+    pub(crate) fn listeners_lead_us(&self) -> Option<i64> {
+        let now = self.playout_time();
+        self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
+    }
+
+    /// [`ForkOffset::shortfall`] now.
+    pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
+        let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
+        self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
+    }
+
+    /// Takes the lead of a batch that was appended. `has_forked`: the batch did not follow the end of the log.
+    pub(crate) fn follow_lead(&self, lead_us: i64, has_forked: bool) {
+        let now = self.playout_time();
+        self.with_playout(|Playout { clock, fork_offset, .. }| match has_forked {
+            true => fork_offset.adopt(clock, now, lead_us),
+            false => clock.follow(now, lead_us),
+        });
+    }
+
+    /// Call before appending another node's frames, the first of which is `frame` long. If this node's listeners have run dry, they
+    /// are sent nothing until the backlog is here. The log keeps all of it for HLS.
+    pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
+        // The deficit is checked first, because this runs for every batch.
+        let deficit = self.deficit().filter(|deficit| *deficit > DRY_MARGIN && self.listeners() > 0);
+        if deficit.is_some_and(|deficit| deficit > self.player_buffer(settings).most + DRY_MARGIN + frame) {
+            let now = self.playout_time();
+            self.with_playout(|playout| playout.backlog_since = playout.backlog_since.or(Some(now)));
+        }
+    }
+
+    /// Whether listeners are waiting for a backlog.
+    pub(crate) fn awaits_backlog(&self) -> bool {
+        self.with_playout(|playout| playout.backlog_since.is_some())
+    }
+
+    /// Once the backlog has arrived, lets listeners skip all of it but one buffer. More would delay them for good.
+    pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
+        let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
+        let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
+        let has_arrived = deficit <= DRY_MARGIN + buffer.frame;
+        if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
+            // If the upstream has nothing more, the deficit is the source's own, and no backlog will fill the buffer.
+            let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
+            let keep_us = micros(buffer.most.saturating_sub(to_come)).unsigned_abs();
+            for way in [Way::AsSent, Way::OneChain].into_iter().filter(|way| self.line(*way).listeners() > 0) {
+                self.with_chunks(way, |chunks, log| chunks.skip_to_last(log, keep_us));
+            }
+            self.with_playout(|playout| playout.backlog_since = None);
+        }
+    }
+
+    /// Whether the newest frames are a fallback's.
+    pub fn ends_with_fallback(&self) -> bool {
+        self.with_playout(|playout| playout.is_fallback)
+    }
+
+    pub(crate) fn set_ends_with_fallback(&self, is_fallback: bool) {
+        self.with_playout(|playout| playout.is_fallback = is_fallback);
+    }
+
+    pub fn set_has_fallback(&self, has_fallback: bool) {
+        self.with_playout(|playout| playout.has_fallback = has_fallback);
+    }
+
+    /// Whether the source on this node must begin a merge epoch.
+    pub(crate) fn needs_merge(&self) -> bool {
+        self.with_playout(|playout| playout.needs_merge)
+    }
+
+    pub(crate) fn set_needs_merge(&self, needs_merge: bool) {
+        self.with_playout(|playout| playout.needs_merge = needs_merge);
+    }
+
+    /// The audio that this mount's players have buffered while the lead is zero.
+    pub fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
+        self.with_log(|log| {
+            let burst = burst_of(settings).least(log.newest().and_then(|newest| log.container(newest.epoch)));
+            buffer_of(burst, log.bitrate_bits_per_s(), log.frames().next_back().map_or(0, |frame| frame.duration_us))
+        })
+    }
+
+    /// [`LiveMount::player_buffer`] of a mount without a log.
+    pub fn usual_buffer(settings: &Mount) -> PlayerBuffer {
+        buffer_of(burst_of(Some(settings)).least(None), 0, 0)
+    }
+
+    /// Gives up on the part of the deficit for which players have been dry.
+    pub fn limit_deficit(&self, settings: Option<&Mount>) {
+        let most = self.player_buffer(settings).most;
+        self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));
+    }
+
+    /// Corrects a new listener's burst (microseconds and bytes) by the lead, so that it ends up with the same buffer as the others.
+    pub(super) fn corrected_burst(&self, (burst_us, bytes): (u64, usize), frame_us: u32) -> (u64, usize) {
+        // In steps, so that listeners who join together share one burst.
+        let lead_us = self.lead_us().unwrap_or(0) / TOLERANCE_US * TOLERANCE_US;
+        let is_usual = lead_us.abs() <= TOLERANCE_US + i64::from(frame_us);
+        let burst = micros(Duration::from_micros(burst_us));
+        if is_usual || burst <= BURST_US_MIN || (lead_us < 0 && !self.with_playout(|playout| playout.has_fallback)) {
+            return (burst_us, bytes);
+        }
+        let corrected = duration(burst.saturating_add(lead_us).max(BURST_US_MIN));
+        (u64::try_from(corrected.as_micros()).unwrap_or(burst_us), if lead_us < 0 { 0 } else { bytes })
+    }
+}

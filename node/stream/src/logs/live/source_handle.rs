@@ -1,0 +1,80 @@
+//! The place of a mount's source on this node, held for as long as its connection lives.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use super::{LiveMount, Source, UNPOISONED};
+
+/// The place of a mount's source on this node; free again when dropped.
+#[derive(Debug)]
+pub struct SourceHandle {
+    pub(super) live: Arc<LiveMount>,
+}
+
+impl SourceHandle {
+    fn change(&self, f: impl FnOnce(&mut Source)) {
+        if let Some(source) = &mut *self.live.source.lock().expect(UNPOISONED) {
+            f(source);
+        }
+    }
+
+    /// The claim was made. What it waited for the answer counts as no silence of the source.
+    pub fn set_epoch(&self, epoch: u64) {
+        let now = self.live.clock.now();
+        self.change(|s| (s.epoch, s.last_byte, s.epoch_began) = (epoch, now, now));
+    }
+
+    /// Bytes came.
+    pub fn received(&self) {
+        let now = self.live.clock.now();
+        self.change(|s| s.last_byte = now);
+    }
+
+    /// Whether its sound has been silent for longer than the mount bears.
+    pub fn set_dead_air(&self, is_dead_air: bool) {
+        self.change(|s| s.is_dead_air = is_dead_air);
+    }
+
+    /// How long ago bytes came last, as far as this process was awake.
+    #[must_use]
+    pub fn idle(&self) -> Duration {
+        self.live.source().map_or(Duration::ZERO, |source| source.idle)
+    }
+
+    /// What the parser found.
+    pub fn set_codec(&self, codec: String) {
+        *self.live.codec.lock().expect(UNPOISONED) = codec;
+    }
+}
+
+impl Drop for SourceHandle {
+    fn drop(&mut self) {
+        let _former = self.live.source.lock().expect(UNPOISONED).take();
+    }
+}
+
+/// Guard for a source that is connected to this node and waits for the mount.
+#[derive(Debug)]
+pub struct WaitingSource(Arc<LiveMount>);
+
+impl WaitingSource {
+    pub fn new(live: &Arc<LiveMount>) -> Self {
+        live.waiting_sources.fetch_add(1, Ordering::Relaxed);
+        Self(live.clone())
+    }
+}
+
+impl Drop for WaitingSource {
+    fn drop(&mut self) {
+        self.0.waiting_sources.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl LiveMount {
+    /// Whether a source waits for the mount at this node.
+    pub fn has_waiting_source(&self) -> bool {
+        self.waiting_sources.load(Ordering::Relaxed) > 0
+    }
+}

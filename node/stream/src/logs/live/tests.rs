@@ -1,0 +1,70 @@
+//! Where listeners start in logs that are copied.
+
+use autoradio_media::FrameKind;
+
+use super::*;
+use crate::logs::Burst;
+
+fn mount() -> Arc<LiveMount> {
+    let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
+    live.begin_epoch(EpochStart { epoch: 1, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+    live
+}
+
+/// Frames of one second, each with its number as its only byte.
+fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
+    let frame = |seq: u8| Frame {
+        position: Position { epoch: 1, seq: seq.into() },
+        kind: FrameKind::Join,
+        duration_us: 1_000_000,
+        data: Bytes::from(vec![seq]),
+    };
+    live.append(seqs.map(frame).collect(), None).unwrap();
+    // As a batch from another node does.
+    live.set_lead_us(0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
+    let live = mount();
+    let mut listening = live.listen();
+    let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2))), async {
+        for (end, seqs) in [(30, 0..=10), (20, 11..=20), (30, 21..=30)] {
+            // However slowly it comes, and from an upstream that has less.
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            live.catch_up(Some(Position { epoch: 1, seq: end }));
+            append(&live, seqs);
+        }
+    });
+    assert_eq!(joined.unwrap().burst.bytes[..], [29, 30]);
+    assert!(!live.catching_up());
+}
+
+#[test]
+fn an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch() {
+    let live = mount();
+    live.catch_up(Some(Position { epoch: 1, seq: 30 }));
+    append(&live, 0..=10);
+    assert!(live.catching_up());
+    live.begin_epoch(EpochStart { epoch: 2, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+    let position = Position { epoch: 2, seq: 0 };
+    let frame = Frame { position, kind: FrameKind::Join, duration_us: 1, data: Bytes::from_static(b"x") };
+    live.append(vec![frame], None).unwrap();
+    assert!(!live.catching_up());
+}
+
+#[test]
+fn frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next() {
+    let live = LiveMount::new(MountName::parse("/live").unwrap(), 7, AwakeClock::default());
+    let frame = |epoch| Frame {
+        position: Position { epoch, seq: 0 },
+        kind: FrameKind::Join,
+        duration_us: 1_000_000,
+        data: Bytes::from_static(b"x"),
+    };
+    for epoch in [6, 8] {
+        live.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+    }
+    assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
+    live.append(vec![frame(8)], None).unwrap();
+}

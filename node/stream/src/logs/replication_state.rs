@@ -1,0 +1,74 @@
+//! How well this node's copies keep up, for its load report.
+
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
+
+use autoradio_machine::{Catalog, NodeId};
+use autoradio_placement::{
+    ClusterView,
+    readiness::{CatchUp, catch_up},
+};
+use tracing_mutex::stdsync::Mutex;
+
+use super::OnAir;
+
+#[derive(Debug, Default)]
+struct State {
+    phase: Phase,
+    lag_ms: BTreeMap<NodeId, u32>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Phase {
+    /// The node has started, or is isolated.
+    #[default]
+    Away,
+    CatchingUp(Instant),
+    Current,
+}
+
+/// Clones share the state.
+#[derive(Clone, Debug, Default)]
+pub struct ReplicationState(Arc<Mutex<State>>);
+
+impl ReplicationState {
+    fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
+        f(&mut self.0.lock().expect("nothing panics while it holds the replication state"))
+    }
+
+    /// By upstream node, the worst lag of the copies that come from it, in milliseconds.
+    #[must_use]
+    pub fn lag_ms(&self) -> BTreeMap<NodeId, u32> {
+        self.with(|state| state.lag_ms.clone())
+    }
+
+    pub(crate) fn set_lag_ms(&self, lag_ms: BTreeMap<NodeId, u32>) {
+        self.with(|state| state.lag_ms = lag_ms);
+    }
+}
+
+impl OnAir {
+    /// Whether the node has started or is back from a partition, and still lacks the live edge of a mount that it follows. Call it
+    /// once a second, from when the catalog is current.
+    #[must_use]
+    pub fn is_catching_up(&self, view: &ClusterView, catalog: &Catalog) -> bool {
+        let (phase, is_behind) = match self.replication().with(|state| state.phase) {
+            // An isolated node is judged by the mounts that are starved there.
+            _ if self.isolation().is_isolated() => (Phase::Away, false),
+            Phase::Current => return false,
+            Phase::Away => self.judge(view, catalog, Instant::now()),
+            Phase::CatchingUp(since) => self.judge(view, catalog, since),
+        };
+        self.replication().with(|state| state.phase = phase);
+        is_behind
+    }
+
+    fn judge(&self, view: &ClusterView, catalog: &Catalog, since: Instant) -> (Phase, bool) {
+        let for_ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let is_current =
+            |mount: &_| self.get(mount).is_some_and(|live| live.newest().is_some() && !live.is_behind(view));
+        match catch_up(view, catalog, for_ms, is_current) {
+            CatchUp::Done => (Phase::Current, false),
+            state => (Phase::CatchingUp(since), state == CatchUp::Behind),
+        }
+    }
+}

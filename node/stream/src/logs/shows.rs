@@ -1,0 +1,192 @@
+//! What every node remembers of each mount's last source, beyond its claim and its log.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_icy::head::first_chars;
+use autoradio_machine::{Catalog, MountName, Origin, Relay};
+use autoradio_placement::playing::ChangeTimes;
+use autoradio_text::{Title, redact, sanitize};
+use autoradio_watched::Watched;
+use tokio::sync::watch;
+use tracing_mutex::stdsync::Mutex;
+
+/// How long the status says why a source was refused: time enough to go and look.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(300);
+/// How many of those a load report carries.
+const REFUSALS_MAX: usize = 16;
+/// How many relay failures a load report carries, and how long each may be. The report goes to every node each second.
+const RELAY_FAILURES_MAX: usize = 32;
+const RELAY_FAILURE_CHARS_MAX: usize = 400;
+const UNPOISONED: &str = "nothing panics while it holds the shows";
+
+/// The time in which one encoder has a mount, over however many connections.
+#[derive(Debug, Default)]
+struct Show {
+    /// The epochs of its last claim but one (0 for none), and of its last.
+    epochs: (u64, u64),
+    /// Dj, program, and the name that it gives the stream. Not the address, which is another after a line was lost.
+    encoder: (String, String, Option<String>),
+    /// Whether it is known that another one was before.
+    follows_another: bool,
+    title: Option<Title>,
+    listener_peak: u64,
+    /// Why a source was refused, and when.
+    refused: Option<(String, Instant)>,
+    relay_failure: Option<RelayFailure>,
+}
+
+/// The last failed attempt to fetch a relayed mount.
+#[derive(Debug)]
+struct RelayFailure {
+    /// The failure is forgotten when these settings change.
+    relay: Relay,
+    reason: String,
+    at: Instant,
+}
+
+/// Each mount's last show. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Shows {
+    shows: Arc<Mutex<BTreeMap<MountName, Show>>>,
+    change_times: watch::Sender<ChangeTimes>,
+}
+
+impl Shows {
+    fn with<R>(&self, mount: &MountName, f: impl FnOnce(&mut Show) -> R) -> R {
+        f(self.shows.lock().expect(UNPOISONED).entry(mount.clone()).or_default())
+    }
+
+    /// Takes in a source's claim.
+    pub fn claimed(&self, mount: &MountName, epoch: u64, origin: &Origin) {
+        self.with(mount, |show| {
+            if epoch <= show.epochs.1 || origin.is_fallback() {
+                return;
+            }
+            let encoder = (origin.dj.clone(), origin.user_agent.clone(), origin.ice.get("name").cloned());
+            let follows_another = show.epochs.1 > 0;
+            if encoder != show.encoder || !follows_another {
+                *show = Show { encoder, follows_another, refused: show.refused.take(), ..Show::default() };
+            }
+            show.relay_failure = None;
+            show.epochs = (show.epochs.1, epoch);
+        });
+    }
+
+    /// Takes in how many listen, and the title of an epoch whose frames come in.
+    pub fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
+        self.with(mount, |show| {
+            show.listener_peak = show.listener_peak.max(listeners);
+            if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
+                show.title = Some(title.clone());
+                show.refused = None;
+            }
+        });
+    }
+
+    /// The title that the source which claimed last begins with, after frames of `logged`, which may be those of a fallback; `None`
+    /// where the log's stays.
+    pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
+        self.with(mount, |show| match show.epochs.0 {
+            before if before == logged => None,
+            _ => show.title.clone().or(show.follows_another.then(Title::default)),
+        })
+    }
+
+    /// Forgets deleted mounts, and the failures of relays whose settings have changed.
+    pub fn retain(&self, catalog: &Catalog) {
+        self.shows.lock().expect(UNPOISONED).retain(|name, show| {
+            let Some(mount) = catalog.mounts.get(name) else { return false };
+            show.relay_failure.take_if(|failure| mount.relay.as_ref() != Some(&failure.relay));
+            true
+        });
+    }
+
+    /// Records why all URLs of a relay failed, or with `None` that one works.
+    pub fn set_relay_failure(&self, mount: &MountName, relay: &Relay, reason: Option<&str>) {
+        let failure = reason.map(|reason| RelayFailure {
+            relay: relay.clone(),
+            reason: first_chars(&sanitize::line(&redact::urls_in(reason)), RELAY_FAILURE_CHARS_MAX).to_owned(),
+            at: Instant::now(),
+        });
+        self.with(mount, |show| show.relay_failure = failure);
+    }
+
+    /// The recent failures of relays on this node. That of an on-demand relay outlasts the listener who caused the attempt.
+    #[must_use]
+    pub fn relay_failures(&self) -> BTreeMap<MountName, String> {
+        let recent = |(mount, show): (&MountName, &Show)| {
+            let failure = show.relay_failure.as_ref().filter(|failure| failure.at.elapsed() < REFUSAL_SHOWN)?;
+            Some((mount.clone(), failure.reason.clone()))
+        };
+        self.shows.lock().expect(UNPOISONED).iter().filter_map(recent).take(RELAY_FAILURES_MAX).collect()
+    }
+
+    pub(crate) fn set_change_times(&self, times: ChangeTimes) {
+        self.change_times.send_replace(times);
+    }
+
+    /// When this node last saw each mount change what it plays.
+    #[must_use]
+    pub fn change_times(&self) -> ChangeTimes {
+        self.change_times.value()
+    }
+
+    /// Nobody could play what a source sent.
+    pub fn refuse(&self, mount: &MountName, why: String) {
+        self.with(mount, |show| show.refused = Some((why, Instant::now())));
+    }
+
+    /// Why sources were refused here lately, unless their mounts have been heard since.
+    #[must_use]
+    pub fn refused(&self) -> BTreeMap<MountName, String> {
+        let lately = |(mount, show): (&MountName, &Show)| {
+            let (why, _) = show.refused.as_ref().filter(|(_, at)| at.elapsed() < REFUSAL_SHOWN)?;
+            Some((mount.clone(), why.clone()))
+        };
+        self.shows.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
+    }
+
+    /// The most listeners that the show had in the cluster while this node ran.
+    #[must_use]
+    pub fn listener_peak(&self, mount: &MountName) -> u64 {
+        self.shows.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoder_wears_its_own_title_and_no_other() {
+        let (shows, mount) = (Shows::default(), MountName::parse("/a").unwrap());
+        let begins = |epoch, program: &str, logged| {
+            shows.claimed(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
+            shows.first_title(&mount, logged)
+        };
+        assert_eq!(begins(2, "butt", 1), None, "a node that has just started does not know whose it is");
+        shows.heard(&mount, 1, Some((2, &"Own".into())));
+        assert_eq!(begins(3, "butt", 2), None);
+        assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
+        assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
+    }
+
+    #[test]
+    fn relay_failure_is_redacted_and_ends_with_success_or_new_settings() {
+        let (shows, catalog) = (Shows::default(), autoradio_placement::fixture::view().catalog);
+        let mount = MountName::parse("/live.ogg").unwrap();
+        let relay = Relay { urls: Vec::new(), on_demand: false, allow_private: false };
+        let fail = || shows.set_relay_failure(&mount, &relay, Some("http://a.test/x?key=secret failed"));
+        fail();
+        assert_eq!(shows.relay_failures()[&mount], "http://a.test/x?… failed");
+        shows.set_relay_failure(&mount, &relay, None);
+        assert!(shows.relay_failures().is_empty());
+        fail();
+        shows.retain(&catalog);
+        assert!(shows.relay_failures().is_empty());
+    }
+}

@@ -1,0 +1,268 @@
+//! Claims a mount for a source on this node, with a majority or without (`docs/continuity.md`).
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_icy::response_heads::Refuse;
+use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
+use autoradio_placement::{
+    fitness::is_prompt,
+    takeover::{
+        Decision, HolderAnswer, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_mute,
+        is_only_link_broken, may_be_back, outlives_restart, stalled_ms,
+    },
+    transcode::by_lease,
+};
+use autoradio_runtime::backoff::jittered;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    GapFiller,
+    epochs::Epochs,
+    stored_claim::{StoreError, delete, store},
+};
+use crate::{
+    context::Context,
+    logs::{Elsewhere, LiveMount},
+};
+
+/// How often a claim is attempted when others come between.
+const TRIES: usize = 3;
+/// Before a holder that did not answer is asked again.
+const ASK_EVERY: Duration = Duration::from_millis(100);
+/// A claim that the store has not taken in this time becomes provisional. It is less than what listeners have left by then.
+const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The same for a sender that has moved. It has left the holder, so no rival needs to be ordered, and it must be on air before
+/// the fallback is due. A LAN stores the claim within this time.
+const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
+/// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
+const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+/// How long the present holder is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    Usual,
+    /// Listeners are about to run dry.
+    BuffersLow,
+}
+
+/// A claim that was made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Held {
+    /// Its fencing number.
+    pub epoch: u64,
+    /// Below feature level 4, the lease without which the claim is lost.
+    pub lease: Option<LeaseId>,
+    /// The node whose claim it has replaced, which may be this one.
+    pub former: Option<NodeId>,
+}
+
+/// Claims mounts for this node. Cheap to clone.
+#[derive(Clone)]
+pub struct Claims {
+    context: Context,
+    elsewhere: Arc<dyn Elsewhere>,
+    gap_filler: Arc<dyn GapFiller>,
+    epochs: Arc<Epochs>,
+}
+
+impl Claims {
+    pub fn new(context: Context, elsewhere: Arc<dyn Elsewhere>, gap_filler: Arc<dyn GapFiller>) -> Self {
+        Self { epochs: Arc::new(Epochs::open(&context.data_dir)), context, elsewhere, gap_filler }
+    }
+
+    pub fn context(&self) -> &Context {
+        &self.context
+    }
+
+    /// Whether all members understand claims that are not in the store.
+    fn may_be_provisional(&self) -> bool {
+        self.context.raft.read(Machine::level) >= Level::FOURTH
+    }
+
+    /// Whether a mount can be claimed now. While a member runs an earlier version, that needs a majority.
+    pub fn are_possible(&self) -> bool {
+        let raft = &self.context.raft;
+        self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
+    }
+
+    pub(super) fn gap_filler(&self) -> &dyn GapFiller {
+        &*self.gap_filler
+    }
+
+    /// The other nodes, as far as mounts go.
+    pub fn elsewhere(&self) -> &dyn Elsewhere {
+        &*self.elsewhere
+    }
+}
+
+/// Claims the mount for the source that is connected to this node.
+///
+/// # Errors
+/// What to answer the source.
+pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urgency: Urgency) -> Result<Held, Refuse> {
+    let (raft, mount) = (&claims.context().raft, live.name());
+    for _ in 0..TRIES {
+        if raft.has_majority() {
+            raft.claims().trust_store();
+        }
+        // The stored claim may be one that was released or has expired.
+        let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
+        let present = raft.catalog().origins.get(mount).cloned();
+        match decision(claims, live, present.as_ref(), (origin, urgency)).await {
+            Decision::Free => {}
+            Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
+            Decision::Busy => return Err(Refuse::MountInUse),
+            // Another holds it by now.
+            Decision::AskAgain => continue,
+        }
+        let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
+        let holder = present.as_ref().map(|claim| &claim.origin);
+        let has_moved = holder.is_some_and(|holder| has_moved(holder, origin));
+        match record(claims, live, origin, replaces, if has_moved { MOVED_STORE_TIMEOUT } else { STORE_TIMEOUT }).await
+        {
+            Ok((epoch, lease)) => return Ok(Held { epoch, lease, former: holder.map(|holder| holder.node) }),
+            Err(StoreError::Changed) => {}
+            Err(error) => return Err(Refuse::Busy(error.to_string())),
+        }
+    }
+    Err(Refuse::MountInUse)
+}
+
+/// Puts a claim in force over those up to the epoch `replaces`. Returns [`Held::epoch`] and [`Held::lease`].
+async fn record(
+    claims: &Claims,
+    live: &LiveMount,
+    origin: &Origin,
+    replaces: u64,
+    store_timeout: Duration,
+) -> Result<(u64, Option<LeaseId>), StoreError> {
+    let (ctx, raft, mount) = (claims.context(), &claims.context().raft, live.name());
+    if !claims.may_be_provisional() {
+        let origin = Origin { epoch: None, ..origin.clone() };
+        return store(raft, mount, &origin, replaces).await.map(|(revision, lease)| (revision, Some(lease)));
+    }
+    let epoch = claims.epochs.next(ctx, live).await;
+    let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
+    // The election after a leader's death may take long, if the election timeout is configured so.
+    let is_leader_overdue = || {
+        let view = ctx.view.now();
+        view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !is_prompt(&view, leader))
+    };
+    let stored = tokio::select! {
+        biased;
+        () = until_informed(raft, || !raft.has_majority() || is_leader_overdue() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
+        stored = store(raft, mount, &origin, replaces) => stored,
+    };
+    match stored {
+        Ok(_) => {}
+        Err(StoreError::Changed) => return Err(StoreError::Changed),
+        Err(error) => {
+            timeout(REPORTS_TIMEOUT, until_informed(raft, || true)).await.map_err(|_| StoreError::NoMajority)?;
+            if raft.catalog().origins.get(mount).is_some_and(|claim| claim.epoch > replaces && claim.epoch != epoch) {
+                return Err(StoreError::Changed);
+            }
+            let why = if matches!(error, StoreError::NoMajority) {
+                "no majority has stored it".into()
+            } else {
+                error.to_string()
+            };
+            tracing::info!(%mount, epoch, "the claim is provisional: {why}");
+        }
+    }
+    raft.claims().edit(mount, |report| {
+        if report.highest() < epoch {
+            report.held = Some(Arc::new(origin));
+        }
+    });
+    Ok((epoch, None))
+}
+
+/// Waits until this node knows the claims of all reachable nodes, and `condition` holds.
+async fn until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
+    while !(raft.claims().is_informed() && condition()) {
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// Asks the holder until it is known what to do: three seconds at most.
+async fn decision(
+    claims: &Claims,
+    live: &LiveMount,
+    claim: Option<&Claim>,
+    (newcomer, urgency): (&Origin, Urgency),
+) -> Decision {
+    let ctx = claims.context();
+    let me = ctx.raft.node_id();
+    let Some(present) = claim else { return Decision::Free };
+    let by_lease = || by_lease(&ctx.raft.catalog(), live.name(), present, newcomer);
+    if let Some(over) = by_turn(present, newcomer).or_else(|| by_priority(present, newcomer)).or_else(by_lease) {
+        return over;
+    }
+    let holder = present.origin.node;
+    if holder != me && outlives_restart(&present.origin, newcomer) && is_restarting(&ctx.raft, holder) {
+        return Decision::Busy;
+    }
+    // A node that slept while it asked has not been left without an answer for so long.
+    let (clock, asked_ms) = (ctx.on_air.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let began = clock.now();
+    loop {
+        if ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.epoch) != Some(present.epoch) {
+            return Decision::AskAgain;
+        }
+        let waited = clock.now().saturating_sub(began);
+        let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
+        let answer = if holder == me {
+            // The place of this node's source was free, or it would not be ours.
+            HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: present.epoch }
+        } else {
+            match claims.elsewhere().ask_holder(holder, live).await {
+                HolderAnswer::NoAnswer { .. } => {
+                    HolderAnswer::NoAnswer { asked_ms: asked_ms(clock.now().saturating_sub(began)) }
+                }
+                answer => answer,
+            }
+        };
+        let is_unanswered = matches!(answer, HolderAnswer::NoAnswer { .. });
+        if is_unanswered && urgency == Urgency::Usual && is_only_link_broken(&ctx.view.now(), live.name(), present) {
+            return Decision::Busy;
+        }
+        if is_quiet(ctx, live.name(), &present.origin, newcomer, answer) {
+            return Decision::Busy;
+        }
+        let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
+        match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
+            Decision::AskAgain => {}
+            Decision::Busy if may_be_back(&present.origin, newcomer) && is_mute(answer, asked_ms(waited)) => {}
+            decided => return decided,
+        }
+        sleep(jittered(ASK_EVERY)).await;
+    }
+}
+
+/// Whether the holder's source has sent nothing for a while since it is silent, in a codec in which that takes no bytes.
+fn is_quiet(ctx: &Context, mount: &MountName, holder: &Origin, newcomer: &Origin, answer: HolderAnswer) -> bool {
+    let HolderAnswer::Answered { has_source: true, source_idle_ms, .. } = answer else { return false };
+    let view = ctx.view.now();
+    let log = view.loads.get(&holder.node).and_then(|heard| heard.load.mounts.get(mount));
+    let is_rival = !may_be_back(holder, newcomer) && !newcomer.is_fallback();
+    is_rival && log.is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
+}
+
+fn is_restarting(raft: &RaftHandle, node: NodeId) -> bool {
+    let turn = raft.read(|machine| machine.range(&RangeRequest { key: RESTART_KEY.into(), ..RangeRequest::default() }));
+    turn.ok()
+        .zip(raft.catalog().members.get(&node))
+        .is_some_and(|(turn, member)| turn.kvs.iter().any(|kv| kv.value == member.name))
+}
+
+/// Releases a claim: at once for the nodes that this one reaches, and in the store in the background.
+pub fn release(ctx: &Context, mount: MountName, epoch: u64) {
+    ctx.raft.claims().edit(&mount, |report| {
+        report.released = report.released.max(epoch);
+        report.held.take_if(|held| held.epoch <= Some(epoch));
+    });
+    let raft = ctx.raft.clone();
+    ctx.tasks.spawn(async move { delete(&raft, &mount, epoch).await });
+}

@@ -1,0 +1,123 @@
+//! Chooses this node's epochs, and keeps a restart from repeating one (invariant 2).
+
+use std::{
+    fs::{self, File},
+    io::{self, Write},
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+use autoradio_placement::epoch;
+use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
+
+use crate::{context::Context, logs::LiveMount};
+
+/// Holds one decimal number: no epoch that this node has chosen ahead of its clock is higher.
+const LIMIT_FILE: &str = "epoch-limit";
+/// The limit is raised this far, so that a burst of claims costs one write.
+const RESERVE_S: u64 = 2;
+/// A claim does not wait longer for a slow disk. Audio comes first, and a repeated epoch also needs a restart and a partition.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// The source of this node's epochs.
+pub(super) struct Epochs {
+    path: PathBuf,
+    /// The limit that the previous process left.
+    inherited: u64,
+    /// The limit on disk.
+    limit: AtomicU64,
+    /// One write at a time.
+    writing: Mutex<()>,
+}
+
+impl Epochs {
+    pub(super) fn open(data_dir: &Path) -> Self {
+        let path = data_dir.join(LIMIT_FILE);
+        let inherited = read_limit(&path).unwrap_or_else(|error| {
+            tracing::warn!(path = %path.display(), %error, "cannot read the epoch limit; epochs follow the clock");
+            0
+        });
+        Self { path, inherited, limit: inherited.into(), writing: Mutex::default() }
+    }
+
+    /// An epoch above all that this node knows of the mount.
+    pub(super) async fn next(&self, ctx: &Context, live: &LiveMount) -> u64 {
+        let (me, now_ms) = (ctx.raft.node_id(), ctx.peers.keyring().time().now_ms());
+        let tag = epoch::tag(ctx.raft.catalog().members.keys().copied(), me);
+        let next = epoch::next(highest_epoch(ctx, live).max(self.inherited), now_ms, tag);
+        // Reserved before any wait, so that a second claim on this node gets a higher one.
+        live.note_epoch(next);
+        if next > epoch::by_clock(now_ms) {
+            let written =
+                timeout(WRITE_TIMEOUT, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+            if let Err(error) = written {
+                tracing::warn!(path = %self.path.display(), %error, "cannot record the epoch limit");
+            }
+        }
+        next
+    }
+
+    async fn raise_limit(&self, epoch: u64) -> io::Result<()> {
+        let _one_writer = self.writing.lock().await;
+        if epoch > self.limit.load(Ordering::Relaxed) {
+            let (path, limit) = (self.path.clone(), epoch::later(epoch, RESERVE_S));
+            spawn_blocking(move || write_limit(&path, limit)).await??;
+            self.limit.store(limit, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+/// The highest epoch of the mount that this node knows.
+pub fn highest_epoch(ctx: &Context, live: &LiveMount) -> u64 {
+    let (name, table) = (live.name(), ctx.raft.claims());
+    // The view may be older than the catalog.
+    let claims = [ctx.raft.catalog(), table.stored()].map(|catalog| {
+        let kicked = catalog.mounts.get(name).map_or(0, |mount| mount.kicked_epoch);
+        catalog.origins.get(name).map_or(0, |claim| claim.epoch).max(kicked).max(catalog.revision.unsigned_abs())
+    });
+    let own = table.own().get(name).map_or(0, |report| report.highest());
+    claims.into_iter().chain([own, live.highest_epoch()]).fold(epoch::highest(&ctx.view.now(), name), u64::max)
+}
+
+fn read_limit(path: &Path) -> io::Result<u64> {
+    match fs::read_to_string(path) {
+        Ok(text) => text.trim().parse().map_err(io::Error::other),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
+        Err(error) => Err(error),
+    }
+}
+
+fn write_limit(path: &Path, limit: u64) -> io::Result<()> {
+    let new = path.with_extension("new");
+    let mut file = File::create(&new)?;
+    writeln!(file, "{limit}")?;
+    file.sync_data()?;
+    fs::rename(new, path)?;
+    path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn next_process_starts_above_the_recorded_limit() {
+        let folder = tempfile::tempdir().unwrap();
+        let first = Epochs::open(folder.path());
+        assert_eq!(first.inherited, 0);
+        first.raise_limit(1 << 50).await.unwrap();
+        assert!(Epochs::open(folder.path()).inherited >= 1 << 50);
+    }
+
+    #[test]
+    fn stored_format_stays_readable_and_damage_is_an_error() {
+        let folder = tempfile::tempdir().unwrap();
+        let read = |text: &str| {
+            fs::write(folder.path().join("epoch-limit"), text).unwrap();
+            read_limit(&folder.path().join(LIMIT_FILE)).ok()
+        };
+        assert_eq!([read("65229478821888\n"), read("\0\0")], [Some(65_229_478_821_888), None]);
+    }
+}

@@ -1,0 +1,106 @@
+//! Performs the steps of a source's regulator: frames into the log, splices, and filled gaps.
+
+use std::time::Duration;
+
+use autoradio_media::{
+    Numbered, Piece,
+    playout::{PlayerBuffer, Step},
+};
+
+use super::Pump;
+
+impl Pump {
+    pub(super) fn buffer(&self) -> PlayerBuffer {
+        let settings = self.claims.context().raft.with_catalog(|catalog| catalog.mounts.get(self.live.name()).cloned());
+        self.live.player_buffer(settings.as_deref())
+    }
+
+    /// Hands pieces that have arrived to the regulator.
+    pub(super) fn enqueue(&mut self, pieces: impl IntoIterator<Item = Piece>) {
+        let (now, next) = (self.live.playout_time(), self.numbering.as_ref().map_or(0, |numbering| numbering.received));
+        for piece in pieces {
+            self.regulator.push(now, Numbered { next, piece }, self.last_buffer);
+        }
+    }
+
+    /// Plays what is due.
+    pub(super) async fn play(&mut self) {
+        if !self.regulator.has_queued() {
+            return;
+        }
+        self.last_buffer = self.buffer();
+        while let Some(step) =
+            self.live.with_playout_clock(|clock, now| self.regulator.step(now, clock, self.last_buffer))
+        {
+            match step {
+                Step::Fill(gap) => self.fill(gap).await,
+                step => self.perform(step),
+            }
+        }
+        self.report_progress();
+    }
+
+    /// Plays all queued frames, because the source has ended or is handed over.
+    pub fn flush(&mut self) {
+        for step in self.regulator.flush() {
+            self.perform(step);
+        }
+    }
+
+    fn perform(&mut self, step: Step) {
+        match step {
+            Step::Play(pieces) => {
+                self.has_played |= pieces.iter().any(|it| it.piece.duration_us() > 0);
+                self.write(pieces);
+            }
+            Step::Splice(preamble) => {
+                self.writer.iter_mut().for_each(|writer| writer.restart_splice());
+                self.write(preamble);
+            }
+            Step::Fill(_) => {}
+        }
+    }
+
+    /// Inserts other audio for a gap.
+    async fn fill(&mut self, gap: Duration) {
+        let Some(writer) = &mut self.writer else { return };
+        let (claims, gap) = (&self.claims, gap.min(self.last_buffer.most));
+        let cuts = if writer.continues_stream() { claims.gap_filler().fill(&self.live, gap).await } else { Vec::new() };
+        if cuts.is_empty() {
+            // At the start, the source's own burst may still repay the deficit.
+            if self.has_played {
+                self.live.set_lead_us(0);
+            }
+            return;
+        }
+        tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), gap_ms = gap.as_millis(), "filling a gap in the source");
+        if let Some(numbering) = &self.numbering {
+            writer.count(numbering.count_to(numbering.written));
+        }
+        writer.restart_splice();
+        writer.push(cuts);
+        self.regulator.require_join_point();
+    }
+
+    fn write(&mut self, pieces: Vec<Numbered>) {
+        let Some(writer) = &mut self.writer else { return };
+        // Frames without numbers are appended together, so that they are replicated together.
+        let mut cuts = Vec::new();
+        for Numbered { next, piece } in pieces {
+            if let Some(numbering) = &mut self.numbering {
+                writer.push(cuts.drain(..));
+                writer.count(numbering.count_to(next));
+                numbering.written = next;
+            }
+            match piece {
+                Piece::Cut(cut) => cuts.push(cut),
+                Piece::Title(title) => {
+                    writer.push(cuts.drain(..));
+                    writer.title(&title);
+                }
+                Piece::End => {}
+            }
+        }
+        writer.push(cuts);
+    }
+}

@@ -1,0 +1,150 @@
+//! A source that sends frames with numbers (`radioctl send`), and goes on where the log ends.
+
+use autoradio_icy::sender_messages::Report;
+use autoradio_media::{Cut, Numbered, Parser, Piece, playout::SourceKind};
+use bytes::{Bytes, BytesMut};
+use tokio::{sync::watch, time::Instant};
+
+use super::{Ended, Junk, Pump};
+use crate::origin::{BodyError, Writer, writer::Count};
+
+/// What a pump knows of such a source.
+pub(super) struct Numbering {
+    sender: u64,
+    /// What is no whole message yet.
+    read: BytesMut,
+    /// [`Numbered::next`] of the last piece that was received, and of the last that was written to the log.
+    pub(super) received: u64,
+    pub(super) written: u64,
+    report: Report,
+    reports: watch::Sender<Report>,
+}
+
+impl Numbering {
+    /// The count for writing the piece before `next`.
+    pub(super) fn count_to(&self, next: u64) -> Count {
+        Count { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
+    }
+}
+
+impl Pump {
+    /// Takes numbered frames from now on, if the source sends them. Returns the reports for it. `is_resumed`: the stream has been
+    /// on air through an earlier connection.
+    pub fn number(&mut self, is_resumed: bool) -> Option<watch::Receiver<Report>> {
+        let sender = self.origin.sender?.id;
+        let (own, newest) = self.live.with_log(|log| (log.progress_of(sender), log.newest()));
+        let waits = !self.is_on_air();
+        let report = Report { next: own.filter(|_| !waits).map(|own| own.next), waits, ..Report::default() };
+        let (reports, told) = watch::channel(report.clone());
+        let written = report.next.unwrap_or(0);
+        self.numbering = Some(Numbering { sender, read: BytesMut::new(), received: written, written, report, reports });
+        if is_resumed
+            || own.is_some_and(|own| Some(own.position) == newest && self.regulator.kind() == SourceKind::File)
+        {
+            self.regulator.expect_backlog();
+        }
+        if own.map(|own| own.position) != newest && !waits {
+            self.regulator.require_join_point();
+            if is_resumed && own.is_some() && self.regulator.kind() == SourceKind::LiveSender {
+                self.regulator.cover();
+                self.regulator.go_on_air();
+            }
+        }
+        // All that it kept while its line was away comes at once; held up, it would have no room for the next time.
+        self.pace.make_up();
+        Some(told)
+    }
+
+    /// Whether the sender must continue at another node, whose log is longer than this one.
+    pub fn would_repeat(&self) -> bool {
+        self.writer.as_ref().is_some_and(Writer::would_repeat)
+    }
+
+    /// Whether the connection ends when the source has to give way. A sender reconnects, and a file then resumes where the log ends.
+    /// Dead air is passed over instead.
+    pub(super) fn reconnects_by_itself(&self) -> bool {
+        self.numbering.is_some() && !self.health.is_dead_air()
+    }
+
+    /// Reports to a sender how far its frames have come. Those that arrive while it waits must not be sent again.
+    pub(super) fn report_progress(&mut self) {
+        let waits = !self.is_on_air();
+        let Some(Numbering { report, reports, received, written, .. }) = &mut self.numbering else { return };
+        if waits {
+            (report.passed, *written) = (*received, *received);
+        }
+        let next = report.passed.max(*written);
+        (report.waits, report.next) = (waits, report.next.max((next > 0).then_some(next)));
+        reports.send_replace(report.clone());
+    }
+
+    /// Takes the next bytes, of whatever source; how it has ended, if they say so.
+    pub(super) fn take_read(&mut self, data: &Bytes) -> Option<Ended> {
+        let Some(numbering) = &mut self.numbering else {
+            self.take_with_titles(data);
+            return None;
+        };
+        let mut read = std::mem::take(&mut numbering.read);
+        read.extend_from_slice(data);
+        self.received();
+        self.claims.context().metrics.received_bytes_total.inc_by(data.len() as u64);
+        let mut durations_us = Vec::new();
+        let ended = loop {
+            match Numbered::decode(&mut read) {
+                Ok(None) => break None,
+                Ok(Some(Numbered { piece: Piece::End, .. })) => break Some(Ended::Done),
+                Ok(Some(message)) => {
+                    durations_us.push(message.piece.duration_us());
+                    self.take_numbered(message);
+                }
+                Err(error) => break Some(Ended::Broke(BodyError::Numbered(error))),
+            }
+        };
+        let now = Instant::now();
+        self.resume = now + self.pace.take(now.into_std(), durations_us.into_iter());
+        self.numbering.iter_mut().for_each(|numbering| numbering.read = std::mem::take(&mut read));
+        if matches!(ended, Some(Ended::Done)) {
+            self.flush();
+        }
+        ended
+    }
+
+    fn take_numbered(&mut self, Numbered { next, piece }: Numbered) {
+        if self.parser.is_none() {
+            // A title that this node adds comes before the sender's first piece.
+            self.numbering.iter_mut().for_each(|it| it.received = it.written.max(next.saturating_sub(1)));
+            self.begin_numbered(&piece);
+        }
+        self.numbering.iter_mut().for_each(|numbering| numbering.received = next);
+        match piece {
+            Piece::Cut(cut) => {
+                self.look_at(&cut);
+                self.append(vec![cut]);
+            }
+            Piece::Title(title) => self.title(&title),
+            Piece::End => {}
+        }
+    }
+
+    fn begin_numbered(&mut self, first: &Piece) {
+        self.parser = Some(Parser::new(&self.origin.content_type));
+        if self.is_on_air()
+            && !matches!(first, Piece::Title(_))
+            && let Some(title) = self.first_title()
+        {
+            self.title(&title);
+        }
+        if let Some(writer) = &mut self.writer {
+            writer.begin(&self.origin.content_type);
+        }
+    }
+
+    /// The frames are the sender's own, so that all nodes cut alike. The parser only says what they are, and whether they are sound.
+    fn look_at(&mut self, cut: &Cut) {
+        let Some(parser) = &mut self.parser else { return };
+        if !parser.push(&cut.data).is_empty() {
+            self.junk = Junk::after(parser.skipped_bytes());
+        }
+        let _is_sent_as_a_piece = parser.take_title();
+    }
+}

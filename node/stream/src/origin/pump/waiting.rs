@@ -1,0 +1,123 @@
+//! A source that is connected but not on air: how it gives way, and when it returns.
+
+use std::time::Duration;
+
+use autoradio_machine::{Catalog, Origin};
+use autoradio_media::Piece;
+use autoradio_placement::{claims::may_contest, fallback::is_holder_suspect, takeover::may_return};
+use tokio_util::sync::CancellationToken;
+
+use super::{Ended, Login, Pump};
+use crate::{
+    logs::WaitingSource,
+    origin::{Urgency, Writer, seize},
+};
+
+/// A source that has given way leaves this much time for its successor's claim.
+const GIVE_WAY_FOR: Duration = Duration::from_secs(1);
+/// The time between two attempts to return.
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// A waiting source covers for a stalled one this long before the fallback would.
+const BEFORE_FALLBACK: Duration = Duration::from_millis(400);
+/// The same if the holder may be dead, because asking it takes time.
+const BEFORE_FALLBACK_IF_SUSPECT: Duration = Duration::from_millis(1_200);
+/// A source counts as sending while its mount's deficit is below this and the length of a frame.
+const SENDING_DEFICIT: Duration = Duration::from_secs(1);
+
+impl Pump {
+    /// Marks a source that starts while another programme plays for it, or has a higher priority.
+    pub fn covered(mut self) -> Self {
+        self.regulator.cover();
+        self
+    }
+
+    /// Leaves the mount to another programme, and keeps the connection.
+    pub(super) fn give_way(&mut self, why: &str) {
+        self.seat.aside = CancellationToken::new();
+        if self.writer.take().is_some() {
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source waits: {why}");
+        }
+        self.regulator.cover();
+        (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + GIVE_WAY_FOR);
+    }
+
+    /// Reacts to a claim with a higher epoch. Returns how the source ends, if it does.
+    pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<Ended> {
+        let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
+        let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
+        let contests = may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air());
+        if contests {
+            self.live.set_needs_merge(true);
+            match self.claim_again().await {
+                Ok(()) => return None,
+                Err(why) => tracing::info!(mount = %self.live.name(), "the other claim stands: {why}"),
+            }
+        }
+        // A working encoder that loses after a partition stays connected: the winner's password may turn out to be revoked.
+        let stays = contests && self.login != Login::own();
+        if (rival.priority == self.origin.priority && !stays) || self.reconnects_by_itself() {
+            return Some(Ended::Overtaken);
+        }
+        self.give_way("another source took the mount over");
+        None
+    }
+
+    /// Whether this is a relay that waits for anything but a fallback. It can fetch its station again at any time.
+    pub(super) fn is_needless_relay(&self, catalog: &Catalog) -> bool {
+        let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
+        let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
+        self.origin.is_relay()
+            && !self.is_on_air()
+            && holder.is_some_and(|holder| !holder.is_fallback() && !is_own(holder))
+    }
+
+    /// Goes on air if the source has new frames, and the mount is free for it or listeners are about to run dry.
+    pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
+        if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout_time()) {
+            return;
+        }
+        let (name, view) = (self.live.name(), self.claims.context().view.now());
+        let present = catalog.origins.get(name);
+        // Dead air is better than nothing, but worse than anything else.
+        if self.health.is_dead_air() && present.is_some() {
+            return;
+        }
+        let is_suspect = present.is_some_and(|claim| is_holder_suspect(&view, name, claim));
+        let limit = self.buffer().stall_limit().saturating_sub(if is_suspect {
+            BEFORE_FALLBACK_IF_SUSPECT
+        } else {
+            BEFORE_FALLBACK
+        });
+        let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
+        if is_low || may_return(&view, name, present, &self.origin) {
+            let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Usual };
+            match seize(&self.claims, &self.live, (&self.origin, &self.seat), urgency).await {
+                Ok((handle, held)) => {
+                    let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
+                    return self.return_with(writer);
+                }
+                Err(refuse) => tracing::debug!(mount = %name, "the source still waits: {}", refuse.text()),
+            }
+            self.next_attempt = self.now() + RETRY_AFTER;
+        }
+        self.regulator.cover();
+    }
+
+    /// Goes on air after another programme.
+    pub(super) fn return_with(&mut self, mut writer: Writer) {
+        self.epoch = writer.epoch();
+        writer.begin(&self.origin.content_type);
+        writer.handle().set_codec(self.codec.clone());
+        let kept = self.live.take_title(&self.origin.dj);
+        self.title = kept.clone().or(self.title.take()).or_else(|| self.first_title());
+        if let Some(title) = &self.title {
+            writer.title(title);
+        }
+        // It is newer than the titles in the queue.
+        self.enqueue(kept.map(Piece::Title));
+        let what = if self.origin.is_relay() { "fetched from another station" } else { "the waiting source is on air" };
+        tracing::info!(mount = %self.live.name(), epoch = self.epoch, "{what}");
+        self.regulator.go_on_air();
+        (self.writer, self.waiting, self.has_played) = (Some(writer), None, false);
+    }
+}

@@ -1,0 +1,87 @@
+//! Has a source's sound decoded, to hear for how long it has been silent.
+//!
+//! The decoder is beside the stream, never in its way: what it does not take in time it does not get.
+
+use std::time::Duration;
+
+use autoradio_media::{Container, DeadAir};
+use autoradio_runtime::child::Ffmpeg;
+use autoradio_watched::Watched;
+use bytes::Bytes;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    sync::{mpsc, watch},
+};
+use tokio_util::task::AbortOnDropHandle;
+
+/// Frames that wait for the decoder: more than a source may be ahead of time.
+const FRAMES_MAX: usize = 1_024;
+
+/// For how long it has been silent, or why that is not known any more.
+type Reading = Result<Duration, String>;
+
+/// A decoder of one chain. Dropped, it ends.
+pub(super) struct SilenceMeter {
+    frames: mpsc::Sender<Bytes>,
+    reading: watch::Receiver<Reading>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl SilenceMeter {
+    /// For a stream of this type that has been silent for so long.
+    pub(super) fn start(content_type: &str, silent: Duration) -> Self {
+        let (frames, waiting) = mpsc::channel(FRAMES_MAX);
+        let (told, reading) = watch::channel(Ok(silent));
+        // The others begin with a mark, and are known at once.
+        let format = match Container::of_mime(content_type) {
+            Container::Mp3 => "-f mp3",
+            Container::Adts => "-f aac",
+            Container::Flac => "-f flac",
+            _ => "",
+        };
+        let task = tokio::spawn(async move {
+            let why = decode(format, waiting, DeadAir::after(silent), &told).await.err();
+            told.send_modify(|reading| *reading = Err(why.unwrap_or_else(|| "ffmpeg ended".into())));
+        });
+        Self { frames, reading, _task: AbortOnDropHandle::new(task) }
+    }
+
+    /// Takes the next frame; false where the decoder is far behind, or gone.
+    pub(super) fn push(&self, frame: &Bytes) -> bool {
+        self.frames.try_send(frame.clone()).is_ok()
+    }
+
+    pub(super) fn reading(&self) -> Reading {
+        self.reading.value()
+    }
+}
+
+async fn decode(
+    format: &str,
+    mut frames: mpsc::Receiver<Bytes>,
+    mut air: DeadAir,
+    told: &watch::Sender<Reading>,
+) -> Result<(), String> {
+    let rate_hz = DeadAir::RATE_HZ;
+    let options = format!(
+        "-probesize 2048 -analyzeduration 1 {format} -i pipe:0 -map 0:a:0 -ac 2 -ar {rate_hz} -f s16le -flush_packets 1 pipe:1"
+    );
+    let (ffmpeg, mut input, mut output) = Ffmpeg::start(&options).await?;
+    let write = async {
+        while let Some(frame) = frames.recv().await
+            && input.write_all(&frame).await.is_ok()
+        {}
+    };
+    let read = async {
+        let mut pcm = vec![0; 8_192];
+        while let Ok(read @ 1..) = output.read(&mut pcm).await {
+            let silent = air.push(&pcm[..read]);
+            told.send_modify(|reading| *reading = Ok(silent));
+        }
+    };
+    tokio::select! {
+        () = write => {}
+        () = read => {}
+    }
+    ffmpeg.ended().await
+}

@@ -1,0 +1,101 @@
+//! The slot for a mount's source on this node: one at a time.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_icy::response_heads::Refuse;
+use autoradio_machine::Origin;
+use autoradio_placement::takeover::{URGENT_IDLE_MS, has_moved, may_be_back, stalled_ms};
+use tokio::time::{sleep, timeout};
+
+use super::{Claims, Held, Urgency, claim, release};
+use crate::{
+    context::Context,
+    logs::{LiveMount, Seat, SourceHandle},
+};
+
+/// How long a source that has to go is given to leave the slot.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+/// Claims a mount for a source, and gives it this node's slot. A working source is displaced only after its successor holds the claim.
+///
+/// # Errors
+/// The response for the source.
+pub async fn seize(
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    (origin, seat): (&Origin, &Seat),
+    urgency: Urgency,
+) -> Result<(SourceHandle, Held), Refuse> {
+    let ctx = claims.context();
+    let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
+    if !present.is_some_and(|present| present.priority < origin.priority || has_moved(&present, origin)) {
+        let handle = free_slot(ctx, live, (origin, seat), urgency).await.ok_or(Refuse::MountInUse)?;
+        return Ok((handle, claim(claims, live, origin, urgency).await?));
+    }
+    let held = claim(claims, live, origin, urgency).await?;
+    let handle = take_slot(live, seat, || {
+        live.displace(|present| present.epoch < held.epoch && present.priority <= seat.priority)
+    })
+    .await;
+    handle.map(|handle| (handle, held)).ok_or_else(|| {
+        release(ctx, live.name().clone(), held.epoch);
+        Refuse::MountInUse
+    })
+}
+
+/// Takes the slot if it is free, or its source has a lower priority or has stalled. A newcomer that may be the same encoder, with
+/// its dead connection in the slot, waits for that: encoders take a refusal as final.
+async fn free_slot(
+    ctx: &Context,
+    live: &Arc<LiveMount>,
+    (newcomer, seat): (&Origin, &Seat),
+    urgency: Urgency,
+) -> Option<SourceHandle> {
+    let clock = ctx.on_air.clock();
+    let began = clock.now();
+    loop {
+        if let Some(handle) = live.take_source(seat) {
+            return Some(handle);
+        }
+        // A source that stalls keeps its connection when a waiting one covers for it.
+        let is_idle = |idle| {
+            urgency == Urgency::BuffersLow
+                && idle >= Duration::from_millis(URGENT_IDLE_MS)
+                && !live.codec().contains("flac")
+        };
+        if live.displace(|present| present.priority < seat.priority || is_idle(present.idle)) {
+            break;
+        }
+        let waited = clock.now().saturating_sub(began);
+        let Some(idle) = live.source().map(|source| source.idle) else { continue };
+        let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
+        let may_be_back = holder.is_some_and(|claim| may_be_back(&claim.origin, newcomer));
+        if idle >= Duration::from_millis(stalled_ms(&live.codec(), may_be_back)) {
+            live.stop_source();
+            break;
+        }
+        // A connection that has sent something meanwhile is alive, so the newcomer is another encoder.
+        if !may_be_back || idle < waited {
+            return None;
+        }
+        sleep(POLL_EVERY).await;
+    }
+    take_slot(live, seat, || true).await
+}
+
+/// Waits for the slot. `evict` asks its source to leave, and returns false if that one must stay.
+pub async fn take_slot(live: &Arc<LiveMount>, seat: &Seat, evict: impl Fn() -> bool) -> Option<SourceHandle> {
+    let taken = async {
+        loop {
+            if let Some(handle) = live.take_source(seat) {
+                return Some(handle);
+            }
+            if !evict() {
+                return live.take_source(seat);
+            }
+            sleep(POLL_EVERY).await;
+        }
+    };
+    timeout(LEAVE_TIMEOUT, taken).await.ok().flatten()
+}

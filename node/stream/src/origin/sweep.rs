@@ -1,0 +1,172 @@
+//! Keeps this node's claims consistent with its sources, with the store, and with the other nodes' logs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use autoradio_machine::{Catalog, Claim, MountName, Origin};
+use autoradio_placement::{ClusterView, claims::ClaimReport, lag};
+use tokio::{task::JoinSet, time::sleep};
+
+use super::{
+    release,
+    stored_claim::{delete, store},
+};
+use crate::context::Context;
+
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+/// A claim without a source is released after this many sweeps. A sender whose line broke is back by then, or is covered.
+const ORPHAN_SWEEPS: u32 = 4;
+/// A log with a higher epoch is a fork if it is seen this many times. Once may be a claim that has not arrived yet.
+const FORK_SWEEPS: u32 = 2;
+/// A release is reported for this many sweeps, because a proposal that timed out may still store the claim.
+const RELEASED_SWEEPS: u32 = 60;
+/// Writes per sweep. They share log entries, and 1,000 provisional claims are stored within four sweeps.
+const WRITES_MAX: usize = 256;
+
+/// The state of this node's claim on one mount.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Finding {
+    Settled,
+    /// No source holds it. It was left by a broken connection, a failed attempt, or the previous process.
+    Orphaned(u64),
+    /// Another claim has replaced it.
+    Replaced(u64),
+    /// It is in force, but not in the store.
+    Provisional(Arc<Origin>),
+    /// Another node's log has a higher epoch, so that node rejects this claim's frames.
+    Forked(u64),
+    /// It was released, but is still in the store.
+    Undeleted(u64),
+    Released,
+}
+
+/// The catalog and the reports at one moment.
+struct Snapshot {
+    view: Arc<ClusterView>,
+    in_force: Catalog,
+    stored: Catalog,
+}
+
+impl Snapshot {
+    /// `source_epoch` is that of the source on this node; 0 while it is making its claim.
+    fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> Finding {
+        let stored = self.stored.origins.get(mount).filter(|claim| claim.origin.node == self.view.me);
+        let unreleased = stored.filter(|claim| claim.epoch > report.released).cloned();
+        let Some(Claim { epoch, origin }) =
+            report.claim().into_iter().chain(unreleased).max_by_key(|claim| claim.epoch)
+        else {
+            return stored.map_or(Finding::Released, |claim| Finding::Undeleted(claim.epoch));
+        };
+        let is_in_force = self.in_force.origins.get(mount).is_some_and(|claim| claim.epoch == epoch);
+        let furthest = lag::furthest(&self.view, mount, None).map_or(0, |(_, (epoch, _))| epoch);
+        match source_epoch {
+            Some(held) if held == epoch && is_in_force && furthest > epoch => Finding::Forked(epoch),
+            Some(held) if held == epoch && is_in_force && stored.is_none_or(|claim| claim.epoch != epoch) => {
+                if origin.epoch.is_some() { Finding::Provisional(origin) } else { Finding::Settled }
+            }
+            Some(_) => Finding::Settled,
+            None if is_in_force => Finding::Orphaned(epoch),
+            None => Finding::Replaced(epoch),
+        }
+    }
+}
+
+/// Runs until the node stops.
+pub async fn sweep(ctx: Context) {
+    let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
+    while ctx.stop.run_until_cancelled(sleep(SWEEP_EVERY)).await.is_some() {
+        while writes.try_join_next().is_some() {}
+        // While earlier writes are in flight, the same ones would be repeated.
+        let may_write = writes.is_empty() && ctx.raft.has_majority();
+        seen = findings(&ctx, &seen);
+        for (mount, (finding, times)) in &seen {
+            let (raft, name) = (ctx.raft.clone(), mount.clone());
+            match finding.clone() {
+                Finding::Orphaned(epoch) if *times >= ORPHAN_SWEEPS => {
+                    tracing::info!(%mount, epoch, "releasing a claim without a source");
+                    release(&ctx, name, epoch);
+                }
+                Finding::Replaced(epoch) => release(&ctx, name, epoch),
+                Finding::Forked(_) if *times >= FORK_SWEEPS => {
+                    ctx.on_air.get(mount).iter().for_each(|live| live.set_needs_merge(true))
+                }
+                Finding::Provisional(origin) if may_write && writes.len() < WRITES_MAX => {
+                    writes.spawn(async move {
+                        match store(&raft, &name, &origin, origin.epoch.unwrap_or_default()).await {
+                            Ok(_) => {
+                                tracing::info!(mount = %name, epoch = origin.epoch, "the provisional claim is stored")
+                            }
+                            Err(error) => tracing::debug!(mount = %name, %error, "the claim stays provisional"),
+                        }
+                    });
+                }
+                Finding::Undeleted(epoch) if may_write && writes.len() < WRITES_MAX => {
+                    writes.spawn(async move { delete(&raft, &name, epoch).await });
+                }
+                _ => {}
+            }
+        }
+        let is_old = |mount: &MountName| {
+            seen.get(mount).is_some_and(|(it, times)| *it == Finding::Released && *times >= RELEASED_SWEEPS)
+        };
+        if seen.keys().any(is_old) {
+            ctx.raft.claims().retain(|mount, report| {
+                report.held.is_some() || report.transcoding.is_some() || report.relayed.is_some() || !is_old(mount)
+            });
+        }
+    }
+}
+
+/// The finding for each mount on which this node has a claim or a report, and in how many sweeps in a row it was made.
+fn findings(ctx: &Context, before: &BTreeMap<MountName, (Finding, u32)>) -> BTreeMap<MountName, (Finding, u32)> {
+    let (table, no_report) = (ctx.raft.claims(), ClaimReport::default());
+    let (own, now) =
+        (table.own(), Snapshot { view: ctx.view.now(), in_force: ctx.raft.catalog(), stored: table.stored() });
+    let stored =
+        now.stored.origins.iter().filter(|(_, claim)| claim.origin.node == now.view.me).map(|(mount, _)| mount);
+    let found = |mount: &MountName| {
+        let source_epoch = ctx.on_air.get(mount).and_then(|live| live.source()).map(|source| source.epoch);
+        let finding = now.finding(mount, own.get(mount).unwrap_or(&no_report), source_epoch);
+        let times = before.get(mount).filter(|(earlier, _)| *earlier == finding).map_or(0, |(_, times)| *times);
+        (mount.clone(), (finding, times.saturating_add(1)))
+    };
+    stored.chain(own.keys()).collect::<BTreeSet<_>>().into_iter().map(found).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::SharedMap;
+
+    use super::*;
+
+    fn origin(node: u64, epoch: u64) -> Arc<Origin> {
+        Arc::new(Origin { node, epoch: Some(epoch), ..Origin::default() })
+    }
+
+    #[test]
+    fn each_state_of_a_claim_is_found() {
+        let mount = MountName::parse("/a").unwrap();
+        let catalog = |claim: Option<(u64, u64)>| {
+            let origins =
+                claim.map(|(node, epoch)| SharedMap::unit(mount.clone(), Claim { epoch, origin: origin(node, epoch) }));
+            Catalog { origins: origins.unwrap_or_default(), ..Catalog::default() }
+        };
+        let holds = ClaimReport { held: Some(origin(1, 7)), ..ClaimReport::default() };
+        let released = ClaimReport { released: 7, ..ClaimReport::default() };
+        for (in_force, stored, report, source, wanted) in [
+            (Some((1, 7)), Some((1, 7)), &holds, Some(7), Finding::Settled),
+            (Some((1, 7)), Some((2, 5)), &holds, Some(7), Finding::Provisional(origin(1, 7))),
+            (Some((1, 7)), Some((1, 7)), &ClaimReport::default(), None, Finding::Orphaned(7)),
+            (Some((2, 9)), Some((2, 9)), &holds, None, Finding::Replaced(7)),
+            (None, Some((1, 7)), &released, None, Finding::Undeleted(7)),
+            (None, None, &released, None, Finding::Released),
+        ] {
+            let view = Arc::new(ClusterView { me: 1, ..ClusterView::default() });
+            let snapshot = Snapshot { view, in_force: catalog(in_force), stored: catalog(stored) };
+            assert_eq!(snapshot.finding(&mount, report, source), wanted);
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! What is wrong with mounts on this node, for the cluster's status. Each is shown for as long as who found it keeps it.
+
+use std::sync::{Arc, Mutex, Weak};
+
+/// So many are told at most: they go to every node each second.
+const TOLD_MAX: usize = 20;
+const UNPOISONED: &str = "nothing panics while it holds the problems";
+
+/// All of this node's.
+#[derive(Clone, Debug, Default)]
+pub struct Problems(Arc<Mutex<Vec<Weak<str>>>>);
+
+/// One that is shown until it is dropped.
+#[derive(Debug)]
+pub struct Problem {
+    _sentence: Arc<str>,
+}
+
+impl Problems {
+    /// Logs and shows a sentence, which has no full stop.
+    pub fn raise(&self, sentence: &str) -> Problem {
+        tracing::warn!("{sentence}");
+        let sentence = Arc::from(sentence);
+        add(&mut self.0.lock().expect(UNPOISONED), &sentence);
+        Problem { _sentence: sentence }
+    }
+
+    /// The oldest of those that stand.
+    #[must_use]
+    pub fn all(&self) -> Vec<String> {
+        let text = |shown: &Weak<str>| Some(shown.upgrade()?.to_string());
+        self.0.lock().expect(UNPOISONED).iter().filter_map(text).take(TOLD_MAX).collect()
+    }
+}
+
+/// Cleared problems are removed only when the list would have to grow, so that adding one takes constant time on average.
+fn add(list: &mut Vec<Weak<str>>, sentence: &Arc<str>) {
+    if list.len() == list.capacity() {
+        list.retain(|shown| shown.strong_count() > 0);
+        list.reserve(list.len());
+    }
+    list.push(Arc::downgrade(sentence));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cleared_problems_are_neither_shown_nor_kept() {
+        let problems = Problems::default();
+        let _standing = problems.raise("standing");
+        (0..1_000).for_each(|_| drop(problems.raise("cleared")));
+        assert_eq!(problems.all(), ["standing"]);
+        assert!(problems.0.lock().unwrap().len() < 10);
+    }
+}

@@ -1,0 +1,224 @@
+//! What a node asks of the others before it begins an epoch: the state of the holder's source, and the end of the mount's log.
+//!
+//! A new epoch must continue the longest log. If it began earlier, `radioctl send` would send frames again that the listeners of
+//! other nodes have heard.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use autoradio_cluster::peer::Lane;
+use autoradio_machine::NodeId;
+use autoradio_media::Position;
+use autoradio_placement::{fitness::is_alive, lag, tail_timeouts as timeouts, takeover::HolderAnswer};
+use autoradio_proto::peer::{HeadReply, HeadRequest};
+use autoradio_runtime::backoff::Backoff;
+use autoradio_watched::Watched;
+use futures_util::future::{join_all, select_ok};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    Fabric,
+    replicate::{Feed, take},
+    wire::position_from_wire,
+};
+use crate::{
+    context::Context,
+    logs::{Elsewhere, LiveMount, Tail},
+};
+
+/// The first and the longest wait before a request is repeated after its connection broke.
+const RETRY_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+/// From a node that is further away, an empty log is not filled from its start: 40 s of audio can take 10 s on a lossy link.
+const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
+/// A request that a source waits for is sent on both connections, so that one lost packet does not delay the response.
+const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
+
+/// The end of the longest log that is known, and the node that has it.
+type Longest = Option<(Position, NodeId)>;
+
+#[async_trait::async_trait]
+impl Elsewhere for Fabric {
+    async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer {
+        let limit = timeouts::holder(self.ctx().peers.round_trip(node));
+        match head(self.ctx(), node, &request(live), limit).await {
+            Ok(reply) => HolderAnswer::Answered {
+                has_source: reply.has_source,
+                source_idle_ms: reply.source_idle_ms,
+                epoch: reply.source_epoch,
+            },
+            Err(NoHead::Ended) => HolderAnswer::Ended,
+            Err(NoHead::Unreachable) => HolderAnswer::NoAnswer { asked_ms: 0 },
+        }
+    }
+
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, priority): (u64, i32), former: Option<NodeId>) -> Tail {
+        let (ctx, longest) = (self.ctx(), watch::Sender::new(None));
+        let request = HeadRequest { epoch, priority: Some(priority), ..request(live) };
+        let fetched = async {
+            find_longest(ctx, live, (&request, former), &longest).await;
+            let (end, node) = longest.value()?;
+            let _is_checked_below =
+                timeout(timeouts::fetch(ctx.peers.round_trip(node)), until_fetched(live, end)).await;
+            Some(end)
+        };
+        // The fetch begins with the first response, while a dead holder is still waited for.
+        let end = tokio::select! {
+            end = fetched => end,
+            never = keep_fetching(ctx, live, &longest) => match never {},
+        };
+        // A node that has not responded in time may have reported a longer log.
+        let reported =
+            lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
+        match end.max(reported).filter(|end| lacks(live, *end)) {
+            None => Tail::Complete,
+            Some(end) => {
+                tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
+                Tail::Incomplete
+            }
+        }
+    }
+}
+
+fn request(live: &LiveMount) -> HeadRequest {
+    HeadRequest { mount: live.name().to_string(), ..HeadRequest::default() }
+}
+
+fn others(ctx: &Context) -> Vec<NodeId> {
+    let view = ctx.view.now();
+    view.catalog.members.keys().copied().filter(|id| *id != view.me).collect()
+}
+
+/// Why a node has not responded with the end of its log.
+enum NoHead {
+    /// It is no member, or nothing listens on its port.
+    Ended,
+    /// The request timed out, or its connection broke.
+    Unreachable,
+}
+
+/// The first response on either lane.
+async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, NoHead> {
+    let mut requests = Vec::new();
+    for lane in BOTH_LANES {
+        let mut client = ctx.peers.client_on(node, *lane).map_err(|_| NoHead::Ended)?;
+        requests.push(Box::pin(async move {
+            match client.head(request.clone()).await {
+                Ok(response) => Ok(Some(response.into_inner())),
+                Err(status) if is_refused(&status) => Ok(None),
+                Err(_) => Err(NoHead::Unreachable),
+            }
+        }));
+    }
+    let (reply, _) = timeout(limit, select_ok(requests)).await.map_err(|_| NoHead::Unreachable)??;
+    reply.ok_or(NoHead::Ended)
+}
+
+/// Whether the other machine refused the connection. A node that is only slow does not do that.
+fn is_refused(status: &tonic::Status) -> bool {
+    let first = std::error::Error::source(status);
+    std::iter::successors(first, |error| (*error).source())
+        .filter_map(|error| error.downcast_ref::<std::io::Error>())
+        .any(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+}
+
+/// Asks all other nodes where their logs end. The request also ends the epoch of the `former` holder.
+async fn find_longest(
+    ctx: &Context,
+    live: &LiveMount,
+    (request, former): (&HeadRequest, Option<NodeId>),
+    longest: &watch::Sender<Longest>,
+) {
+    let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
+    let stall_limit = live.player_buffer(view.catalog.mounts.get(live.name()).map(Arc::as_ref)).stall_limit();
+    let buffered = stall_limit.saturating_sub(live.deficit().unwrap_or_default());
+    let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
+    let note = |node: NodeId, reply: HeadReply| {
+        let end = reply.newest.map(|newest| (position_from_wire(newest), node));
+        longest.send_modify(|longest| *longest = end.max(*longest));
+    };
+    let ask = |node| async move {
+        let round_trip = ctx.peers.round_trip(node);
+        if Some(node) == former || !is_alive(view, node) {
+            if let Ok(reply) = head(ctx, node, request, timeouts::suspect(round_trip)).await {
+                note(node, reply);
+                if Some(node) == former {
+                    former_has_stopped.cancel();
+                }
+            }
+            return;
+        }
+        let Some(reply) = head_with_retries(ctx, node, request, timeouts::reachable(round_trip, buffered)).await else {
+            return;
+        };
+        let has_log = reply.newest.is_some();
+        note(node, reply);
+        // A holder that does not respond may feed this node until it has learnt of the claim. The second response is timed to
+        // arrive when the wait for the holder ends.
+        let Some(former) = former.filter(|_| has_log) else { return };
+        let again = began + timeouts::suspect(ctx.peers.round_trip(former)).saturating_sub(round_trip);
+        let ask_again = async {
+            sleep_until(again).await;
+            head(ctx, node, request, timeouts::suspect(round_trip)).await
+        };
+        if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(ask_again).await {
+            note(node, reply);
+        }
+    };
+    let mut requests = Vec::new();
+    for node in others(ctx) {
+        requests.push(ask(node));
+    }
+    join_all(requests).await;
+}
+
+async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Option<HeadReply> {
+    let (until, mut backoff) = (Instant::now() + limit, Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
+    loop {
+        match head(ctx, node, request, until.saturating_duration_since(Instant::now())).await {
+            Ok(reply) => return Some(reply),
+            Err(NoHead::Unreachable) if Instant::now() < until => sleep(backoff.step()).await,
+            Err(_) => return None,
+        }
+    }
+}
+
+/// Whether this log ends before `end`, and would accept that frame.
+fn lacks(live: &LiveMount, end: Position) -> bool {
+    // A node whose log is empty reports the default position.
+    end != Position::default() && live.with_log(|log| log.newest() < Some(end) && log.fenced_below() <= end.epoch)
+}
+
+async fn until_fetched(live: &LiveMount, end: Position) {
+    let mut appends = live.appends();
+    while lacks(live, end) && appends.changed().await.is_ok() {}
+}
+
+/// Fetches from the node with the longest log, whenever that is longer than this one.
+async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) -> Infallible {
+    let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
+    loop {
+        match longest.value().filter(|(end, _)| lacks(live, *end)) {
+            Some((end, node)) => {
+                if let Err(status) = fetch(ctx, live, node, end).await {
+                    tracing::debug!(mount = %live.name(), %status, "cannot fetch the end of the previous epoch; retrying");
+                    sleep(backoff.step()).await;
+                }
+            }
+            None => {
+                let _sender_is_borrowed = changes.changed().await;
+            }
+        }
+    }
+}
+
+async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position) -> Result<(), tonic::Status> {
+    let is_tail = live.newest().is_some() || ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX;
+    let mut feed = Feed::open(ctx, live, node, is_tail).await?;
+    while lacks(live, end) {
+        take(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;
+    }
+    Ok(())
+}

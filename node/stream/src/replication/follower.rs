@@ -1,0 +1,317 @@
+//! One log that this node copies: its subscription, and when that changes. [`UpstreamChoice`] and the tree decide where to.
+
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc, time::Duration};
+
+use autoradio_machine::{Claim, MountName, NodeId, hex_id};
+use autoradio_media::Position;
+use autoradio_placement::{
+    ClusterView,
+    tree::Topology,
+    upstream::{CopyState, Failure, UpstreamChoice},
+};
+use autoradio_proto::peer::SubscribeRequest;
+use tokio::{
+    sync::Semaphore,
+    task::{AbortHandle, Id, JoinError, JoinSet},
+    time::Instant,
+};
+use tonic::{Code, Status};
+
+use super::{history, reconciler::millis, replicate};
+use crate::{audio_connections::Share, context::Context, logs::LiveMount};
+
+/// Frames of a working source arrive at least this often, besides the time that each plays.
+const ARRIVING_WITHIN: Duration = Duration::from_millis(400);
+/// A shorter silence is not examined.
+const SILENCE_MIN: Duration = Duration::from_millis(500);
+/// The bit rate that is planned for while a mount's is unknown.
+const USUAL_BITS_PER_S: u64 = 128_000;
+
+/// The tasks that copy, one for each subscription.
+pub(super) struct Subscriptions {
+    tasks: JoinSet<(MountName, Status)>,
+    history_turns: Arc<Semaphore>,
+}
+
+/// A subscription that has ended by itself.
+pub(super) struct Ended {
+    pub(super) mount: MountName,
+    task: Id,
+    status: Status,
+}
+
+impl Default for Subscriptions {
+    fn default() -> Self {
+        Self { tasks: JoinSet::new(), history_turns: Arc::new(Semaphore::new(history::CONCURRENT_MAX)) }
+    }
+}
+
+impl Ended {
+    /// `None` for a task that was aborted. A panic is passed on to the reconciler, whose supervisor restarts it.
+    fn of(joined: Result<(Id, (MountName, Status)), JoinError>) -> Option<Self> {
+        match joined.map_err(JoinError::try_into_panic) {
+            Ok((task, (mount, status))) => Some(Self { mount, task, status }),
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            Err(Err(_aborted)) => None,
+        }
+    }
+}
+
+impl Subscriptions {
+    /// `None` while there is no task.
+    pub(super) async fn next_ended(&mut self) -> Option<Ended> {
+        loop {
+            if let Some(ended) = Ended::of(self.tasks.join_next_with_id().await?) {
+                return Some(ended);
+            }
+        }
+    }
+
+    pub(super) fn try_next_ended(&mut self) -> Option<Ended> {
+        std::iter::from_fn(|| self.tasks.try_join_next_with_id()).find_map(Ended::of)
+    }
+}
+
+/// One round over all followers.
+pub(super) struct Pass<'a> {
+    ctx: &'a Context,
+    view: &'a ClusterView,
+    now_ms: u64,
+    subscriptions: &'a mut Subscriptions,
+    topology: OnceCell<Topology<'a>>,
+    /// Whether any claim has changed since the last round.
+    pub(super) claims_changed: bool,
+    /// Whether a follower is waiting to retry an upstream that has just failed.
+    pub(super) must_retry: bool,
+    /// By upstream, the worst lag that a review has found.
+    pub(super) lag_ms: BTreeMap<NodeId, u32>,
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn new(
+        ctx: &'a Context,
+        view: &'a ClusterView,
+        now_ms: u64,
+        subscriptions: &'a mut Subscriptions,
+    ) -> Self {
+        Self {
+            ctx,
+            view,
+            now_ms,
+            subscriptions,
+            topology: OnceCell::new(),
+            claims_changed: false,
+            must_retry: false,
+            lag_ms: BTreeMap::new(),
+        }
+    }
+
+    fn topology(&self) -> &Topology<'a> {
+        self.topology.get_or_init(|| Topology::of(self.view))
+    }
+}
+
+/// A copy that is kept up until this is dropped.
+pub(super) struct Follower {
+    live: Arc<LiveMount>,
+    /// When the copy was last wanted.
+    pub(super) wanted: Instant,
+    choice: UpstreamChoice,
+    subscription: Option<Subscription>,
+    /// The claim by which the upstream was chosen.
+    claim: Option<Claim>,
+    /// Whether a newer claim is being passed over. See [`will_be_contested`].
+    is_contested: bool,
+    /// The parent in the tree, as last computed. `None` without a living origin.
+    parent: Option<NodeId>,
+    /// The end of the log, if that was old and unused when copying began. No listener is in the middle of it.
+    stale_end: Option<Position>,
+    /// When a subscription last failed.
+    failed_ms: Option<u64>,
+    /// How far other logs went at the last review.
+    reported_end: Option<Position>,
+}
+
+struct Subscription {
+    node: NodeId,
+    share: Share,
+    task: AbortHandle,
+    began_ms: u64,
+    after: Option<Position>,
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Follower {
+    pub(super) fn new(live: Arc<LiveMount>, wanted: Instant) -> Self {
+        let (stale_end, choice) =
+            (live.newest().filter(|_| live.is_past() && live.is_leftover()), UpstreamChoice::default());
+        Self {
+            live,
+            wanted,
+            choice,
+            subscription: None,
+            claim: None,
+            is_contested: false,
+            parent: None,
+            stale_end,
+            failed_ms: None,
+            reported_end: None,
+        }
+    }
+
+    pub(super) fn live(&self) -> &Arc<LiveMount> {
+        &self.live
+    }
+
+    pub(super) fn on_ended(&mut self, ended: &Ended, now_ms: u64) {
+        let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == ended.task) else { return };
+        tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
+        let code = ended.status.code();
+        // These concern the mount. Anything else concerns the connection.
+        if !matches!(code, Code::NotFound | Code::Aborted | Code::OutOfRange) {
+            subscription.share.retire();
+        }
+        self.fail(if code == Code::DeadlineExceeded { Failure::TimedOut } else { Failure::Ended }, now_ms);
+    }
+
+    fn fail(&mut self, failure: Failure, now_ms: u64) {
+        if let Some(subscription) = self.subscription.take() {
+            self.choice.fail(subscription.node, failure, self.live.newest() != subscription.after, now_ms);
+            self.failed_ms = Some(now_ms);
+        }
+    }
+
+    /// Changes the subscription if there is a reason. A review also looks for a better parent or connection.
+    pub(super) fn steer(&mut self, pass: &mut Pass<'_>, is_review: bool) {
+        let live = self.live.clone();
+        // Nearly every call ends here.
+        let is_settled =
+            self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
+        if is_settled
+            && !is_review
+            && !pass.claims_changed
+            && live.silent_for().is_some_and(|silent| silent < SILENCE_MIN)
+        {
+            return;
+        }
+        let newest = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
+        let copy = CopyState { view: pass.view, mount: live.name(), newest, now_ms: pass.now_ms };
+        let claim = pass.view.catalog.origins.get(live.name());
+        let is_new = claim.map(|it| it.epoch) != self.claim.as_ref().map(|it| it.epoch);
+        let is_contested =
+            is_new && self.claim.as_ref().zip(claim).is_some_and(|(old, new)| will_be_contested(&live, old, new));
+        self.is_contested = is_contested;
+        if is_new && !is_contested {
+            claim.into_iter().for_each(|claim| self.choice.forgive(claim.origin.node));
+            self.claim = claim.cloned();
+        }
+        // After a partition a claim may arrive before its holder's report, and there is no tree until then.
+        if !is_contested && (is_new || is_review || (claim.is_some() && self.parent.is_none())) {
+            self.parent = pass.topology().tree(live.name(), Some(pass.view.me)).parent(pass.view.me);
+        }
+        self.check_for_stall(&copy);
+        if is_review {
+            self.review(pass, &copy);
+        }
+        let upstream = self.subscription.as_ref().map(|subscription| subscription.node);
+        let returns = |parent| !is_contested && Some(parent) != upstream && self.choice.may_return_to(&copy, parent);
+        if upstream.is_none() || self.parent.is_some_and(returns) {
+            self.subscribe(pass, &copy);
+        }
+    }
+
+    fn check_for_stall(&mut self, copy: &CopyState<'_>) {
+        let Some(subscription) = &self.subscription else { return };
+        let silent_ms = self.live.silent_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
+        if silent_ms >= millis(SILENCE_MIN) && self.choice.has_stalled(copy, subscription.node, silent_ms) {
+            tracing::debug!(mount = %copy.mount, node = %hex_id(subscription.node), silent_ms, "upstream stalled");
+            subscription.share.retire();
+            self.fail(Failure::Stalled, copy.now_ms);
+        }
+    }
+
+    fn review(&mut self, pass: &mut Pass<'_>, copy: &CopyState<'_>) {
+        // Frames may come all the time and still be late: what others had at the last review must be here by now.
+        self.live.catch_up(std::mem::replace(&mut self.reported_end, self.live.reported_end(copy.view)));
+        let Some(subscription) = &mut self.subscription else { return };
+        let node = subscription.node;
+        let worst_ms = pass.lag_ms.entry(node).or_default();
+        *worst_ms = lag_ms(&self.live, copy, subscription).max(*worst_ms);
+        if self.choice.is_too_slow(copy, node) {
+            tracing::info!(mount = %copy.mount, from = %hex_id(node), "changing the upstream: it sends slower than the stream plays");
+            subscription.share.retire();
+            self.fail(Failure::Stalled, copy.now_ms);
+        } else if pass.ctx.on_air.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node))
+        {
+            self.subscription = None;
+        }
+    }
+
+    fn subscribe(&mut self, pass: &mut Pass<'_>, copy: &CopyState<'_>) {
+        let (ctx, me) = (pass.ctx, copy.view.me);
+        let tree = pass.topology().tree(copy.mount, Some(me));
+        self.parent = tree.parent(me);
+        let Some(node) = self.choice.choose(copy, &pass.topology().upstreams(&tree, me)) else {
+            pass.must_retry |= self.failed_ms.is_some_and(|at_ms| copy.now_ms < at_ms + millis(SILENCE_MIN));
+            return;
+        };
+        if self.subscription.as_ref().is_some_and(|subscription| subscription.node == node) {
+            return;
+        }
+        self.subscription = None;
+        let share = match ctx.on_air.connections().take(&ctx.peers, copy.view, node, bits_per_s(copy, node)) {
+            Ok(share) => share,
+            Err(error) => {
+                tracing::debug!(mount = %copy.mount, %error, "cannot connect to the upstream");
+                return self.choice.fail(node, Failure::Ended, false, copy.now_ms);
+            }
+        };
+        let (after, is_heard) = (self.live.newest(), ctx.on_air.is_heard(copy.mount));
+        let is_read = self.live.has_subscribers() || (is_heard && after != self.stale_end);
+        let request =
+            SubscribeRequest { may_skip: after.is_none() || !is_read, is_heard, ..replicate::request(&self.live) };
+        let (ctx, live, client, turns) =
+            (ctx.clone(), self.live.clone(), share.client(), pass.subscriptions.history_turns.clone());
+        let task = pass.subscriptions.tasks.spawn(async move {
+            let status = tokio::select! {
+                biased;
+                status = replicate::copy(&ctx, &live, (client, node), request) => status,
+                status = history::keep_complete(&ctx, &live, node, &turns) => status,
+            };
+            (live.name().clone(), status)
+        });
+        self.subscription = Some(Subscription { node, share, task, began_ms: copy.now_ms, after });
+    }
+}
+
+fn bits_per_s(copy: &CopyState<'_>, node: NodeId) -> u64 {
+    let log = copy.view.loads.get(&node).and_then(|heard| heard.load.mounts.get(copy.mount));
+    log.map(|log| log.bitrate_bits_per_s).filter(|rate| *rate > 0).unwrap_or(USUAL_BITS_PER_S)
+}
+
+/// How much audio the upstream had at its last report that this copy still lacks.
+fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -> u32 {
+    let log = copy.view.loads.get(&subscription.node).and_then(|heard| heard.load.mounts.get(copy.mount));
+    let Some(log) = log.filter(|log| (log.epoch, log.seq) > copy.newest) else { return 0 };
+    let lag_ms = if log.epoch == copy.newest.0 {
+        // Less one frame, because a report can overtake it.
+        (log.seq - copy.newest.1 - 1).saturating_mul(millis(live.player_buffer(None).frame))
+    } else {
+        live.silent_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms)
+    };
+    u32::try_from(lag_ms).unwrap_or(u32::MAX)
+}
+
+/// Whether a new claim has a lower priority than the source whose frames still arrive. It comes from the other side of a partition,
+/// and that source is about to take the mount back.
+fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
+    let frame = live.player_buffer(None).frame;
+    new.origin.priority < followed.origin.priority
+        && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
+        && live.silent_for().is_some_and(|silent| silent < ARRIVING_WITHIN + frame)
+}

@@ -1,0 +1,115 @@
+//! Rejoins logs that have forked, as after a partition (`docs/continuity.md`).
+
+use std::time::Duration;
+
+use autoradio_media::{
+    Container, EpochStart, Frame, MountLog, Position, Silence, Splicer,
+    playout::{lacked_after_fork, micros},
+};
+use autoradio_placement::{epoch, fallback::has_waiting_source};
+use tokio::time::{Instant, timeout};
+
+use crate::{context::Context, logs::LiveMount};
+
+/// How long a subscriber waits for a merge epoch: a claim, and one Ogg page.
+const MERGE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The position after which a subscriber is sent frames. That is its own newest, unless it has played another programme since
+/// the logs forked: it must not be sent the audio of that time as well. Waits until this log has audio that the subscriber lacks.
+pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
+    let (began, mut appends) = (Instant::now(), live.appends());
+    let subscriber_lead_us = || subscriber_lead_us.saturating_sub(micros(began.elapsed()));
+    let lacked = |log: &MountLog, from: Position| {
+        lacked_after_fork(log.audio_us_after(from), live.lead_us()?, subscriber_lead_us())
+    };
+    if live.source().is_some_and(|source| (1..after.epoch).contains(&source.epoch)) {
+        // The subscriber rejects the frames of this source's epoch.
+        live.note_epoch(after.epoch);
+        live.set_needs_merge(true);
+    }
+    let lacked_time = loop {
+        appends.mark_unchanged();
+        match live.with_log(|log| (log.contains(after), log.newest() > Some(after), lacked(log, after))) {
+            (true, ..) | (false, true, None) => return after,
+            (false, true, Some(time)) if live.lead_us() >= Some(subscriber_lead_us()) => break time,
+            _ if appends.changed().await.is_err() => return after,
+            _ => {}
+        }
+    };
+    let merge = live.with_log(MountLog::merge_point);
+    if let Some(recent) = merge.map(Position::before).filter(|from| live.with_log(|log| lacked(log, *from).is_none())) {
+        return recent.max(after);
+    }
+    if live.source().is_some() {
+        live.set_needs_merge(true);
+        if let Ok(Some(first)) = timeout(MERGE_TIMEOUT, next_merge_point(live, merge)).await {
+            return first.before().max(after);
+        }
+    }
+    live.with_log(|log| skip_to_last(log, after, lacked_time))
+}
+
+/// [`resume_after`] for a new origin, which cannot wait.
+pub(super) fn tail_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
+    live.with_log(|log| {
+        let lacked = live
+            .lead_us()
+            .and_then(|lead_us| lacked_after_fork(log.audio_us_after(after), lead_us, subscriber_lead_us));
+        lacked.filter(|_| !log.contains(after)).map_or(after, |time| skip_to_last(log, after, time))
+    })
+}
+
+/// The position before the last `time` of the log, but not before `after`.
+fn skip_to_last(log: &MountLog, after: Position, time: Duration) -> Position {
+    log.join_point(micros(time).unsigned_abs()).map_or(after, |point| point.first.before().max(after))
+}
+
+async fn next_merge_point(live: &LiveMount, known: Option<Position>) -> Option<Position> {
+    let mut appends = live.appends();
+    loop {
+        match live.with_log(MountLog::merge_point) {
+            found if found > known => return found,
+            _ => appends.changed().await.ok()?,
+        }
+    }
+}
+
+/// Whether a batch that begins with `first` does not follow the end of this log.
+pub(super) fn has_forked(log: &MountLog, start: &EpochStart, first: Position) -> bool {
+    log.newest().is_some_and(|newest| newest.epoch < first.epoch && (first.seq > 0 || start.continues != Some(newest)))
+}
+
+/// Whether this log cannot take a batch, because its frames need headers that this log has replaced by others since the fork.
+pub(super) fn has_other_headers(log: &MountLog, start: &EpochStart, needed: Option<&Frame>) -> bool {
+    let (Some(newest), Some(needed)) = (log.newest(), needed) else { return false };
+    let begins_chain = start.continues.is_none() && Container::of_mime(&start.content_type) == Container::Ogg;
+    !begins_chain && needed.position <= newest && log.header_for(newest).is_none_or(|own| own.data != needed.data)
+}
+
+/// Inserts silence for the time between the end of this log and the other side's epoch, which begins at `start_lead_us`. Only this
+/// node's listeners lack it, so it gets an epoch of this node's own.
+pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart, start_lead_us: i64) -> Option<()> {
+    let (view, name) = (ctx.view.now(), live.name());
+    let mount =
+        view.catalog.mounts.get(name).filter(|mount| !mount.fallback.is_empty() || has_waiting_source(&view, name))?;
+    // Only a merge epoch may follow frames that its origin has never seen.
+    let may_fill = next.continues.is_none() && ctx.on_air.is_heard(name) && !live.is_past() && live.source().is_none();
+    let gap = live.shortfall_before_merge(start_lead_us, mount).filter(|_| may_fill)?;
+    let epoch =
+        epoch::between(live.highest_epoch(), next.epoch, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
+    let (start, frames) = live.with_log(|log| {
+        let content_type = log.epoch_start(log.newest()?.epoch)?.content_type.clone();
+        let mut splicer = Splicer::new(epoch, &content_type, log);
+        let frames: Vec<_> = Silence::after(log)?.next(gap).into_iter().flat_map(|cut| splicer.push(cut)).collect();
+        Some((EpochStart { epoch, content_type, continues: log.newest() }, frames))
+    })?;
+    live.note_epoch(epoch);
+    live.limit_deficit(Some(mount));
+    match live.begin_epoch(start).and_then(|()| live.append(frames, None)) {
+        Ok(()) => {
+            tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling the gap before the other side's programme")
+        }
+        Err(error) => tracing::debug!(mount = %name, %error, "cannot fill the gap before the other side's programme"),
+    }
+    Some(())
+}

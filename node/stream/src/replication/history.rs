@@ -1,0 +1,87 @@
+//! Fetches the older frames of a copy that has started at the live edge. HLS playlists and longer bursts need them.
+
+use std::time::Duration;
+
+use autoradio_cluster::peer::Lane;
+use autoradio_machine::{NodeId, hex_id};
+use autoradio_media::{EpochStart, LogLimits, MountLog, Position};
+use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
+use autoradio_text::Title;
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
+use tonic::Status;
+
+use super::{
+    replicate::{Feed, request},
+    wire::{from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, sound_bytes},
+};
+use crate::{context::Context, logs::LiveMount};
+
+/// Mounts whose history is fetched at a time while nobody waits for it, so that it leaves the link to the live audio.
+pub(super) const CONCURRENT_MAX: usize = 2;
+/// After this long, the live audio has replaced half of what is being fetched.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Fetches the history from `node` whenever it is missing. Never returns.
+pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, turns: &Semaphore) -> Status {
+    loop {
+        live.until_history_is_missing().await;
+        let _turn = tokio::select! {
+            turn = turns.acquire() => turn.ok(),
+            () = live.until_history_is_wanted() => None,
+        };
+        live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
+    }
+}
+
+async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> MountLog {
+    loop {
+        match fetch(ctx, live, node).await {
+            Ok(older) => return older,
+            Err(status) => {
+                tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying")
+            }
+        }
+        sleep(RETRY_AFTER).await;
+    }
+}
+
+async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog, Status> {
+    let oldest = live.with_log(MountLog::oldest).ok_or_else(|| Status::aborted("the log is empty"))?;
+    // Not on an audio connection, where live frames would queue behind it.
+    let client = ctx.peers.client_on(node, Lane::Data).map_err(|error| Status::unavailable(error.to_string()))?;
+    let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
+    let (mut feed, mut older) =
+        (Feed::subscribe(ctx, client, node, request).await?, MountLog::new(LogLimits::default()));
+    while let Some(batch) = feed.next().await? {
+        ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
+        if append(&mut older, batch, oldest).map_err(|error| Status::aborted(error.to_string()))? {
+            break;
+        }
+    }
+    Ok(older)
+}
+
+/// Appends the frames before `end`. Returns whether the batch went further, as those of an earlier release do.
+fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
+    let continues = batch.continues.map(position_from_wire);
+    let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
+    batch.header.and_then(from_wire).into_iter().for_each(|header| log.set_header(header));
+    batch.title.into_iter().for_each(|title| log.set_title(Title::decode(&title)));
+    batch.progress.into_iter().filter_map(progress_from_wire).for_each(|mark| log.mark_progress(mark));
+    for (index, frame) in batch.frames.into_iter().filter_map(from_wire).enumerate() {
+        let position = frame.position;
+        if position >= end {
+            return Ok(true);
+        }
+        if index == 0 {
+            log.begin_epoch(EpochStart { epoch: position.epoch, content_type: batch.content_type.clone(), continues })?;
+        }
+        log.append_after_gap(frame)?;
+        marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
+    }
+    Ok(false)
+}

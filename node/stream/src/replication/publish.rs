@@ -1,0 +1,163 @@
+//! The sending end of a subscription: where it starts, and the batches that it is sent.
+
+use std::{collections::VecDeque, time::Duration};
+
+use autoradio_machine::Mount;
+use autoradio_media::{Frame, FrameKind, LogError, MountLog, Position, playout::micros};
+use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
+use tokio::sync::watch;
+use tonic::Status;
+
+use super::{
+    compact::{Compact, RUN_FRAMES_MAX},
+    fork,
+    wire::{mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, title_to_wire, to_wire},
+};
+use crate::logs::{LiveMount, Subscriber};
+
+/// Audio in one batch. It is small enough that a subscriber on a slow link sees progress well within its stall timeout.
+const BATCH_BYTES: usize = 16 * 1024;
+/// A new copy gets this much more than a listener's burst, which ends at the last chunk rather than the last frame.
+const BURST_MARGIN: Duration = Duration::from_secs(1);
+/// A subscriber that may skip is sent a shorter backlog whole, because fetching its history again would cost more.
+const BACKLOG_MAX: Duration = Duration::from_secs(20);
+
+/// What one subscriber is sent next.
+pub(super) struct Publisher {
+    subscriber: Subscriber,
+    appends: watch::Receiver<u64>,
+    after: Option<Position>,
+    before: Option<Position>,
+    /// Whether the next batch must bring the headers and the title.
+    is_first: bool,
+    has_skipped: bool,
+    compact: Option<Compact>,
+    /// Batches of one read, which has one for each epoch.
+    queued: VecDeque<FrameBatch>,
+}
+
+impl Publisher {
+    /// Finds where the subscription starts. That may take a merge epoch, or this node's own older frames.
+    pub(super) async fn start(
+        subscriber: Subscriber,
+        request: &SubscribeRequest,
+        settings: Option<&Mount>,
+    ) -> Result<Self, Status> {
+        let (live, after) = (subscriber.live(), request.after.map(position_from_wire));
+        let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
+        let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
+        if needs_history && !live.wait_for_history().await && (after.is_some() || request.before.is_some()) {
+            return Err(Status::out_of_range("this node is still fetching the older frames"));
+        }
+        let after = match after.zip(request.lead_us) {
+            _ if edge.is_some() => edge,
+            Some((after, lead_us)) if request.is_tail => Some(fork::tail_after(live, after, lead_us)),
+            Some((after, lead_us)) => Some(fork::resume_after(live, after, lead_us).await),
+            None => after,
+        };
+        Ok(Self {
+            appends: live.appends(),
+            after,
+            before: request.before.map(position_from_wire),
+            is_first: true,
+            has_skipped: edge.is_some(),
+            compact: request.is_compact.then(Compact::default),
+            queued: VecDeque::new(),
+            subscriber,
+        })
+    }
+
+    /// Waits for the next batch; `None` at the end that the subscriber has asked for.
+    pub(super) async fn next(&mut self) -> Result<Option<FrameBatch>, Status> {
+        loop {
+            if let Some(batch) = self.queued.pop_front() {
+                return Ok(Some(match &mut self.compact {
+                    Some(compact) => compact.pack(batch),
+                    None => batch,
+                }));
+            }
+            self.appends.mark_unchanged();
+            self.read().map_err(|error| Status::out_of_range(error.to_string()))?;
+            if self.queued.is_empty() && (self.before.is_some() || self.appends.changed().await.is_err()) {
+                return Ok(None);
+            }
+        }
+    }
+
+    fn read(&mut self) -> Result<(), LogError> {
+        let live = self.subscriber.live();
+        // Under one lock: what the frames need must not be forgotten before it is read.
+        live.with_log(|log| {
+            let mut frames = match log.after(self.after, BATCH_BYTES) {
+                // Too far back: from the oldest, which the subscriber sees by the gap, and with its headers.
+                Err(LogError::Fallen { .. }) => {
+                    self.is_first = true;
+                    log.after(None, BATCH_BYTES)
+                }
+                other => other,
+            }?;
+            frames.truncate(RUN_FRAMES_MAX);
+            frames.retain(|frame| self.before.is_none_or(|before| frame.position < before));
+            let Some(last) = frames.last().map(|frame| frame.position) else { return Ok(()) };
+            for frames in frames.chunk_by(|a, b| a.position.epoch == b.position.epoch) {
+                let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
+                self.queued.push_back(FrameBatch {
+                    lead_us: live.lead_us().map(|lead| lead - unsent_us),
+                    is_fallback: live.ends_with_fallback(),
+                    has_skipped: std::mem::take(&mut self.has_skipped),
+                    ..batch(log, frames, std::mem::take(&mut self.is_first))
+                });
+            }
+            self.after = Some(last);
+            Ok(())
+        })?;
+        if !self.queued.is_empty() {
+            let end = live.known_end().map(position_to_wire);
+            self.queued.iter_mut().for_each(|batch| batch.end = end);
+        }
+        Ok(())
+    }
+}
+
+/// The position after which a subscriber gets one burst, if that leaves out frames that it lacks.
+async fn live_edge(
+    live: &LiveMount,
+    after: Option<Position>,
+    is_heard: bool,
+    settings: Option<&Mount>,
+) -> Option<Position> {
+    let mut appends = live.appends();
+    // This node may have just begun to copy the mount too.
+    while live.newest().is_none() {
+        appends.changed().await.ok()?;
+    }
+    let buffer = live.player_buffer(settings);
+    let burst = BURST_MARGIN + buffer.frame + if is_heard { buffer.most } else { buffer.least };
+    live.with_log(|log| {
+        let first = log.join_point(micros(burst).unsigned_abs())?.first;
+        let skips = match after {
+            None => log.frames().find(|it| it.kind == FrameKind::Join)?.position < first || live.lacks_history(),
+            Some(after) => {
+                after < first.before() && (!log.contains(after) || log.audio_us_after(after) > micros(BACKLOG_MAX))
+            }
+        };
+        skips.then(|| first.before())
+    })
+}
+
+/// A batch of frames of one epoch.
+fn batch(log: &MountLog, frames: &[Frame], is_first: bool) -> FrameBatch {
+    let position = |frame: Option<&Frame>| frame.map(|frame| frame.position).unwrap_or_default();
+    let (first, last) = (position(frames.first()), position(frames.last()));
+    let start = log.epoch_start(first.epoch);
+    FrameBatch {
+        header: is_first.then(|| log.header_for(first)).flatten().filter(|it| it.position != first).map(to_wire),
+        content_type: start.map(|start| start.content_type.clone()).unwrap_or_default(),
+        continues: start.and_then(|start| start.continues).map(position_to_wire),
+        title: is_first.then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
+        progress: log.progress_between(first, last).into_iter().map(progress_to_wire).collect(),
+        marks: log.marks().filter(|mark| (first..=last).contains(&mark.frame)).cloned().map(mark_to_wire).collect(),
+        frames: frames.iter().cloned().map(to_wire).collect(),
+        ..FrameBatch::default()
+    }
+}

@@ -1,0 +1,117 @@
+//! Keeps a [`Follower`] for each log that this node must copy.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use autoradio_machine::MountName;
+use autoradio_placement::followers::Followed;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    follower::{Follower, Pass, Subscriptions},
+    spare_connections::keep_open,
+};
+use crate::context::Context;
+
+/// How often each copy is checked against the tree and the other nodes' copies.
+const REVIEW_EVERY: Duration = Duration::from_secs(2);
+/// How often copies that receive nothing are checked.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+/// How soon a copy without an upstream tries again.
+const RETRY_EVERY: Duration = Duration::from_millis(50);
+/// A log is copied for this long after it was last wanted. Its children find another parent meanwhile.
+const LINGER: Duration = Duration::from_secs(10);
+/// A smaller lag is not reported, because load reports are not more exact.
+const LAG_MS_MIN: u32 = 500;
+
+pub(crate) fn start(context: &Context) {
+    context.lasting.keep("the reconciler of copies", context.clone(), |context, stop| Box::pin(run(context, stop)));
+    context.lasting.keep("spare connections", context.clone(), |context, stop| Box::pin(keep_open(context, stop)));
+}
+
+async fn run(ctx: &Context, stop: CancellationToken) {
+    let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), Followed::default());
+    let (mut views, mut logs, mut subscriptions) =
+        (ctx.view.watch(), ctx.on_air.watch_logs(), Subscriptions::default());
+    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(REVIEW_EVERY), None);
+    reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    views.mark_changed();
+    let mut claims = ctx.view.now().catalog.origins.clone();
+    loop {
+        let mut is_review = false;
+        tokio::select! {
+            changed = views.changed() => match changed {
+                Ok(()) => reconcile(ctx, &mut followed, &mut followers),
+                Err(_) => return,
+            },
+            _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers),
+            Some(first) = subscriptions.next_ended() => {
+                // A dead node ends all its subscriptions at once.
+                for ended in std::iter::successors(Some(first), |_| subscriptions.try_next_ended()) {
+                    if let Some(follower) = followers.get_mut(&ended.mount) {
+                        follower.on_ended(&ended, millis(began.elapsed()));
+                    }
+                }
+            }
+            _ = reviews.tick() => is_review = true,
+            () = sleep_until(poll_at.unwrap_or(began)), if poll_at.is_some() => {}
+            () = stop.cancelled() => return,
+        }
+        let view = ctx.view.now();
+        let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
+        pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
+        followers.values_mut().for_each(|follower| follower.steer(&mut pass, is_review));
+        let wait = if pass.must_retry { RETRY_EVERY } else { POLL_EVERY };
+        poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
+        if is_review {
+            pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
+            ctx.on_air.replication().set_lag_ms(pass.lag_ms);
+        }
+    }
+}
+
+pub(super) fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<MountName, Follower>) {
+    let (view, now) = (ctx.view.now(), Instant::now());
+    followed.update(&view);
+    let mut needed = ctx.on_air.with_listeners();
+    // A waiting source takes over by the playout clock, which comes with the frames.
+    needed.extend(ctx.on_air.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
+    let desired = followed.desired_logs(&view, &needed);
+    for name in desired.iter().filter(|name| !followers.contains_key(*name)) {
+        drop(ctx.on_air.open(name, &ctx.raft.catalog()));
+    }
+    // The logs that go on here. Of a mount that another node sends and this one does not copy, only a remainder is left.
+    let (mut kept_up, mut before) = (BTreeSet::new(), std::mem::take(followers));
+    for live in ctx.on_air.all() {
+        let (name, has_source) = (live.name(), live.source().is_some());
+        let is_desired = desired.contains(name);
+        // A mount that was deleted and created again has another log.
+        let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
+        let follower = match known.filter(|_| !has_source) {
+            Some(mut follower) if is_desired => {
+                follower.wanted = now;
+                Some(follower)
+            }
+            Some(follower) => Some(follower).filter(|follower| now < follower.wanted + LINGER),
+            None => (is_desired && !has_source).then(|| Follower::new(live.clone(), now)),
+        };
+        if follower.is_none() && live.lacks_history() {
+            live.settle_history(None);
+        }
+        live.set_leftover(!is_desired && !has_source);
+        let is_elsewhere = || view.catalog.origins.get(name).is_some_and(|claim| claim.origin.node != view.me);
+        if follower.is_some() || has_source || !is_elsewhere() {
+            kept_up.insert(name.clone());
+        }
+        followers.extend(follower.map(|follower| (name.clone(), follower)));
+    }
+    ctx.on_air.set_kept_up(kept_up);
+}

@@ -1,0 +1,101 @@
+//! What other nodes ask of this node's logs.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_cluster::server::{BatchStream, FabricService};
+use autoradio_machine::MountName;
+use autoradio_placement::takeover::URGENT_IDLE_MS;
+use autoradio_proto::peer::{
+    HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
+};
+use autoradio_text::Title;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tonic::Status;
+
+use super::{
+    publish::Publisher,
+    wire::{position_to_wire, sound_bytes},
+};
+use crate::{
+    context::Context,
+    logs::{LiveMount, SourceState, Subscriber},
+};
+
+/// Answers for this node's logs.
+#[derive(Clone)]
+pub struct Fabric {
+    ctx: Context,
+}
+
+impl Fabric {
+    /// Answers for a node.
+    #[must_use]
+    pub fn new(ctx: Context) -> Self {
+        Self { ctx }
+    }
+
+    pub(super) fn ctx(&self) -> &Context {
+        &self.ctx
+    }
+
+    fn live(&self, mount: &str) -> Result<Option<Arc<LiveMount>>, Status> {
+        let name = MountName::parse(mount).map_err(Status::invalid_argument)?;
+        Ok(self.ctx.on_air.get(&name))
+    }
+}
+
+#[tonic::async_trait]
+impl FabricService for Fabric {
+    async fn subscribe(&self, request: SubscribeRequest) -> Result<BatchStream, Status> {
+        let is_same_mount = |live: &Arc<LiveMount>| request.created == 0 || request.created == live.created();
+        let live = self
+            .live(&request.mount)?
+            .filter(is_same_mount)
+            .ok_or_else(|| Status::not_found("no log of that mount here"))?;
+        let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
+        // In the stream, so that the subscriber gets its response while the start is still being found.
+        let started = async move { Publisher::start(Subscriber::new(live), &request, settings.as_deref()).await };
+        let batches = stream::once(started).map_ok(|publisher| {
+            stream::try_unfold(Box::new(publisher), |mut it| async {
+                Ok::<_, Status>(it.next().await?.map(|batch| (batch, it)))
+            })
+        });
+        let sent = self.ctx.metrics.fabric_sent_bytes_total.clone();
+        let counted = batches.try_flatten().inspect_ok(move |batch| {
+            sent.inc_by(sound_bytes(batch));
+        });
+        Ok(Box::pin(counted.take_until(self.ctx.stop.child_token().cancelled_owned())))
+    }
+
+    async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
+        let Some(live) = self.live(&request.mount)? else { return Ok(HeadReply::default()) };
+        let source = live.source();
+        let is_working =
+            |source: &SourceState| !source.is_dead_air && source.idle < Duration::from_millis(URGENT_IDLE_MS);
+        let will_contest =
+            |source: &SourceState| request.priority.is_some_and(|rival| rival < source.priority) && is_working(source);
+        if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {
+            // What others are told of its end must stay its end.
+            live.fence(request.epoch);
+        }
+        let (newest, oldest) = live.with_log(|log| (log.newest(), log.oldest()));
+        Ok(HeadReply {
+            newest: newest.map(position_to_wire),
+            oldest: oldest.map(position_to_wire),
+            has_source: source.is_some(),
+            source_epoch: source.map_or(0, |s| s.epoch),
+            source_idle_ms: source.map_or(0, |s| u64::try_from(s.idle.as_millis()).unwrap_or(u64::MAX)),
+        })
+    }
+
+    async fn listeners(&self, request: ListenersRequest) -> Result<ListenersReply, Status> {
+        let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
+        let action = request.action.ok_or_else(|| Status::unimplemented("this version does not know that action"))?;
+        self.ctx.on_air.audience().answer(&mount, action).map_err(Status::invalid_argument)
+    }
+
+    async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
+        let live = self.live(&request.mount)?;
+        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
+    }
+}

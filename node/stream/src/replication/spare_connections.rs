@@ -1,0 +1,34 @@
+//! Keeps an unused audio connection open to each distant node. After a failover it saves the round trips of TCP and TLS.
+
+use std::time::Duration;
+
+use autoradio_machine::NodeId;
+use autoradio_placement::fitness::is_alive;
+use autoradio_proto::peer::HeadRequest;
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::context::Context;
+
+/// To a nearer node, a new connection takes less than a tenth of a second.
+const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
+/// How often the connections are used, which also reopens those that were lost. It is the timeout of that request too.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+
+pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
+    while stop.run_until_cancelled(sleep(CHECK_EVERY)).await.is_some() {
+        let view = ctx.view.now();
+        let is_distant = |node: &NodeId| is_alive(&view, *node) && ctx.peers.round_trip(*node) >= ROUND_TRIP_MIN;
+        let distant: Vec<_> = view.catalog.members.keys().copied().filter(is_distant).collect();
+        let spares = ctx.on_air.connections().spares(&ctx.peers, &distant);
+        let checks = spares.into_iter().map(|(node, mut client)| async move {
+            // A mount that need not exist: only the response counts.
+            let request = HeadRequest { mount: "/spare".into(), ..HeadRequest::default() };
+            if !matches!(timeout(CHECK_EVERY, client.head(request)).await, Ok(Ok(_))) {
+                ctx.on_air.connections().take_spare(node);
+            }
+        });
+        stop.run_until_cancelled(join_all(checks)).await;
+    }
+}

@@ -1,0 +1,41 @@
+//! Keeps what this node remembers of each mount's show up with the claims and the load reports.
+
+use std::time::Duration;
+
+use autoradio_placement::{log_holders::Logs, playing::ChangeTracker};
+use autoradio_watched::News;
+use tokio::time::{MissedTickBehavior, interval};
+use tokio_util::sync::CancellationToken;
+
+use crate::context::Context;
+
+/// As often as loads are reported.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Until `stop`.
+pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
+    let (shows, mut catalogs, mut looks) = (ctx.on_air.shows(), ctx.raft.watch_catalog(), interval(LOOK_EVERY));
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut changes = ChangeTracker::default();
+    loop {
+        let catalog = catalogs.latest();
+        catalog.origins.iter().for_each(|(mount, claim)| shows.claimed(mount, claim.epoch, &claim.origin));
+        tokio::select! {
+            _ = looks.tick() => look(ctx, &mut changes),
+            Ok(()) = catalogs.changed() => {}
+            () = stop.cancelled() => return,
+        }
+    }
+}
+
+fn look(ctx: &Context, changes: &mut ChangeTracker) {
+    let (shows, view) = (ctx.on_air.shows(), ctx.view.now());
+    let logs = Logs::of(&view);
+    for (mount, claim) in &view.catalog.origins {
+        let listeners = logs.of_mount(mount).iter().map(|(_, log)| u64::from(log.listeners)).sum();
+        let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
+        shows.heard(mount, listeners, at_origin.map(|log| (log.epoch, &log.title)));
+    }
+    shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
+    shows.retain(&ctx.raft.catalog());
+}
