@@ -1,4 +1,4 @@
-//! A source's body: unframed, of a length, or chunked.
+//! Decodes a source's body: unframed, with a fixed length, or chunked.
 
 use autoradio_icy::{framing::Framing, head::RequestHead};
 use bytes::{Bytes, BytesMut};
@@ -7,10 +7,10 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::error::BodyError;
 
-/// Read at once from a source at most.
+/// The buffer space reserved for each read from a source.
 const READ_BYTES: usize = 16 * 1024;
 
-/// Undoes the framing of a source's body.
+/// Removes the transfer framing from a source's body.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Body {
     framing: Framing,
@@ -18,20 +18,21 @@ pub struct Body {
 }
 
 impl Body {
-    /// The body of this request; `read` is what came with its head.
+    /// The body of an HTTP request. `read` holds the bytes that were read together with the request head.
     pub fn new(head: &RequestHead, read: BytesMut) -> Self {
         Self::framed(head.is_chunked(), head.content_length(), read)
     }
 
-    /// A body that is framed as its head says.
+    /// A body with the given framing. `read` holds its first bytes. Without chunking or a length, it ends with the
+    /// connection.
     pub fn framed(is_chunked: bool, length: Option<u64>, read: BytesMut) -> Self {
         Self { framing: Framing::of(is_chunked, length), buffer: read }
     }
 
-    /// The next bytes of the stream; `None` at its end.
+    /// Returns the next bytes of the stream, or `None` at its end.
     ///
     /// # Errors
-    /// The connection broke, or the coding is damaged.
+    /// The connection broke, or the chunked encoding is invalid.
     pub async fn next(&mut self, from: &mut (impl AsyncRead + Unpin)) -> Result<Option<Bytes>, BodyError> {
         loop {
             if !self.buffer.is_empty() {
@@ -88,3 +89,5 @@ mod tests {
         }
     }
 }
+
+//~ undo>decode each_framing_is_undone>each_framing_is_decoded

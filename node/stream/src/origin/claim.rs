@@ -26,35 +26,37 @@ use crate::{
     logs::{Elsewhere, LiveMount},
 };
 
-/// How often a claim is attempted when others come between.
+/// The number of attempts at a claim while competing claims keep changing the mount.
 const TRIES: usize = 3;
-/// Before a holder that did not answer is asked again.
+/// The delay before the current holder of the mount is queried again.
 const ASK_EVERY: Duration = Duration::from_millis(100);
-/// A claim that the store has not taken in this time becomes provisional. It is less than what listeners have left by then.
+/// A claim that is not stored within this time becomes provisional. Listeners have more audio than this left in their
+/// buffers.
 const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The same for a sender that has moved. It has left the holder, so no rival needs to be ordered, and it must be on air before
-/// the fallback is due. A LAN stores the claim within this time.
+/// [`STORE_TIMEOUT`] for a sender that has moved here from another node. No competing claim needs to be ordered, and
+/// the sender must be on air before the fallback starts. On a LAN the claim is stored within this time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a claim without a majority waits for the other nodes' first reports. They are due after 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
-/// How long the present holder is given.
+/// How long a claim waits for the mount's current holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
+    /// The holder gets the full time to respond or to resume sending.
     Usual,
     /// Listeners are about to run dry.
     BuffersLow,
 }
 
-/// A claim that was made.
+/// A claim that this node has acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Held {
-    /// Its fencing number.
+    /// The claim's fencing number.
     pub epoch: u64,
     /// Below feature level 4, the lease without which the claim is lost.
     pub lease: Option<LeaseId>,
-    /// The node whose claim it has replaced, which may be this one.
+    /// The node that held the replaced claim. It may be this node.
     pub former: Option<NodeId>,
 }
 
@@ -68,10 +70,12 @@ pub struct Claims {
 }
 
 impl Claims {
+    /// Reads the epoch limit from the data directory. Create one per process and clone it.
     pub fn new(context: Context, elsewhere: Arc<dyn Elsewhere>, gap_filler: Arc<dyn GapFiller>) -> Self {
         Self { epochs: Arc::new(Epochs::open(&context.data_dir)), context, elsewhere, gap_filler }
     }
 
+    /// The handles of the node that makes the claims.
     pub fn context(&self) -> &Context {
         &self.context
     }
@@ -91,7 +95,7 @@ impl Claims {
         &*self.gap_filler
     }
 
-    /// The other nodes, as far as mounts go.
+    /// Queries other nodes about a mount.
     pub fn elsewhere(&self) -> &dyn Elsewhere {
         &*self.elsewhere
     }
@@ -100,7 +104,7 @@ impl Claims {
 /// Claims the mount for the source that is connected to this node.
 ///
 /// # Errors
-/// What to answer the source.
+/// Another source holds the mount, or the claim cannot be recorded.
 pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urgency: Urgency) -> Result<Held, Refuse> {
     let (raft, mount) = (&claims.context().raft, live.name());
     for _ in 0..TRIES {
@@ -114,7 +118,7 @@ pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urge
             Decision::Free => {}
             Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
             Decision::Busy => return Err(Refuse::MountInUse),
-            // Another holds it by now.
+            // The claim has changed while its holder was queried.
             Decision::AskAgain => continue,
         }
         let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
@@ -130,7 +134,8 @@ pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urge
     Err(Refuse::MountInUse)
 }
 
-/// Puts a claim in force over those up to the epoch `replaces`. Returns [`Held::epoch`] and [`Held::lease`].
+/// Records a claim that supersedes all claims up to the epoch `replaces`. Returns its epoch and its lease, if it has
+/// one.
 async fn record(
     claims: &Claims,
     live: &LiveMount,
@@ -145,7 +150,7 @@ async fn record(
     }
     let epoch = claims.epochs.next(ctx, live).await;
     let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
-    // The election after a leader's death may take long, if the election timeout is configured so.
+    // With a long election timeout, electing the successor of a dead leader takes too long to wait for.
     let is_leader_overdue = || {
         let view = ctx.view.now();
         view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !is_prompt(&view, leader))
@@ -186,7 +191,7 @@ async fn until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
     }
 }
 
-/// Asks the holder until it is known what to do: three seconds at most.
+/// Decides whether the newcomer may take the mount. Queries the holder for at most three seconds.
 async fn decision(
     claims: &Claims,
     live: &LiveMount,
@@ -204,7 +209,7 @@ async fn decision(
     if holder != me && outlives_restart(&present.origin, newcomer) && is_restarting(&ctx.raft, holder) {
         return Decision::Busy;
     }
-    // A node that slept while it asked has not been left without an answer for so long.
+    // This clock stops while the process is suspended, so a suspension does not count as time without a response.
     let (clock, asked_ms) = (ctx.on_air.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
     let began = clock.now();
     loop {
@@ -214,7 +219,7 @@ async fn decision(
         let waited = clock.now().saturating_sub(began);
         let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
         let answer = if holder == me {
-            // The place of this node's source was free, or it would not be ours.
+            // The caller has this node's source slot, so no other source is connected here.
             HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: present.epoch }
         } else {
             match claims.elsewhere().ask_holder(holder, live).await {
@@ -241,7 +246,8 @@ async fn decision(
     }
 }
 
-/// Whether the holder's source has sent nothing for a while since it is silent, in a codec in which that takes no bytes.
+/// Whether the holder's source may be idle only because its audio is silent, in a codec that needs almost no bytes for
+/// silence.
 fn is_quiet(ctx: &Context, mount: &MountName, holder: &Origin, newcomer: &Origin, answer: HolderAnswer) -> bool {
     let HolderAnswer::Answered { has_source: true, source_idle_ms, .. } = answer else { return false };
     let view = ctx.view.now();
@@ -266,3 +272,5 @@ pub fn release(ctx: &Context, mount: MountName, epoch: u64) {
     let raft = ctx.raft.clone();
     ctx.tasks.spawn(async move { delete(&raft, &mount, epoch).await });
 }
+
+//~ TRIES>CLAIM_ATTEMPTS ASK_EVERY>HOLDER_QUERY_INTERVAL POLL_EVERY>POLL_INTERVAL Held>HeldClaim Usual>Normal former>previous_holder are_possible>can_claim is_quiet>may_be_sending_silence until_informed>wait_until_informed

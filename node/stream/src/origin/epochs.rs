@@ -1,4 +1,4 @@
-//! Chooses this node's epochs, and keeps a restart from repeating one (invariant 2).
+//! Chooses this node's epochs, and keeps a restart from repeating one (invariant 2, `docs/architecture.md`).
 
 use std::{
     fs::{self, File},
@@ -20,7 +20,7 @@ const RESERVE_S: u64 = 2;
 /// A claim does not wait longer for a slow disk. Audio comes first, and a repeated epoch also needs a restart and a partition.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The source of this node's epochs.
+/// Generates this node's epochs.
 pub(super) struct Epochs {
     path: PathBuf,
     /// The limit that the previous process left.
@@ -41,12 +41,12 @@ impl Epochs {
         Self { path, inherited, limit: inherited.into(), writing: Mutex::default() }
     }
 
-    /// An epoch above all that this node knows of the mount.
+    /// Returns an epoch above every epoch of the mount that this node knows.
     pub(super) async fn next(&self, ctx: &Context, live: &LiveMount) -> u64 {
         let (me, now_ms) = (ctx.raft.node_id(), ctx.peers.keyring().time().now_ms());
         let tag = epoch::tag(ctx.raft.catalog().members.keys().copied(), me);
         let next = epoch::next(highest_epoch(ctx, live).max(self.inherited), now_ms, tag);
-        // Reserved before any wait, so that a second claim on this node gets a higher one.
+        // Reserve the epoch before any await, so that a concurrent claim on this node gets a higher one.
         live.note_epoch(next);
         if next > epoch::by_clock(now_ms) {
             let written =
@@ -121,3 +121,5 @@ mod tests {
         assert_eq!([read("65229478821888\n"), read("\0\0")], [Some(65_229_478_821_888), None]);
     }
 }
+
+//~ Epochs>EpochGenerator

@@ -1,4 +1,5 @@
-//! The audio with which a source's gaps are filled. Fallbacks provide it; they depend on this module, not the reverse.
+//! The interface for filling gaps in a source's audio. The fallback code implements it, so this crate does not depend
+//! on fallbacks.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use crate::logs::LiveMount;
 /// Provides audio for a gap in a source's stream.
 #[async_trait::async_trait]
 pub trait GapFiller: Send + Sync + 'static {
-    /// About `gap` of audio that all of the mount's players can decode, with its headers. Empty if the mount has neither a
-    /// fallback nor a waiting source, or nothing fits. Returns within a fraction of a second.
+    /// Returns about `gap` of audio that all of the mount's players can decode, with its headers. The result is empty
+    /// if the mount has neither a fallback nor a waiting source, or if their formats are incompatible. Returns within a
+    /// fraction of a second.
     async fn fill(&self, live: &LiveMount, gap: Duration) -> Vec<Cut>;
 }

@@ -1,6 +1,6 @@
-//! Source health (`--silence-after`): whether a source's sound is silent, or its stream frozen.
+//! Source health (`--silence-after`): detects silent audio and frozen streams.
 //!
-//! In doubt a source is healthy: a decoder that fails takes nobody off the air.
+//! A source counts as healthy unless a fault is measured, so a failed decoder never takes a source off the air.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,19 +13,19 @@ use tokio::time::Instant;
 use super::silence_meter::SilenceMeter;
 use crate::{Metrics, problems::Problem};
 
-/// Some encoders send no more often: below this nothing is called frozen.
+/// The shortest idle time that counts as frozen. Some encoders leave almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
-/// Waits after a decoder failed: the first, and the longest.
+/// The initial and the maximum delay before a failed decoder is restarted.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
-/// A source that begins chain after chain starts no more decoders than one in this time.
+/// The minimum time between decoder starts, for a source that begins many Ogg chains in a row.
 const START_EVERY: Duration = Duration::from_secs(1);
 
-/// What is wrong.
+/// A problem with a source's audio.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fault {
     Silent,
     Frozen,
-    /// Nobody listens to it, and why.
+    /// Silence cannot be measured, for the given reason.
     Unknown(String),
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Health {
     after: Option<Duration>,
     header: Option<Bytes>,
     meter: Option<SilenceMeter>,
-    /// The last meter's last word.
+    /// The latest reading. It outlives the meter that produced it.
     reading: Result<Duration, String>,
     next_start: Instant,
     backoff: Backoff,
@@ -51,21 +51,21 @@ impl Health {
         Self { metrics, mount, after: None, header: None, meter: None, reading, next_start, backoff, fault: None }
     }
 
-    /// Whether the mount wants to know.
+    /// Whether the mount has silence detection enabled.
     pub(super) fn is_watched(&self) -> bool {
         self.after.is_some()
     }
 
-    /// Whether nothing has been heard of it for longer than the mount bears.
+    /// Whether the source has been silent or frozen for longer than the mount allows.
     pub(super) fn is_dead_air(&self) -> bool {
         matches!(self.fault, Some((Fault::Silent | Fault::Frozen, _)))
     }
 
-    /// Listens to what the source sends, on air or not.
+    /// Feeds the source's frames to the silence meter, whether or not the source is on air.
     pub(super) fn hear(&mut self, content_type: &str, cuts: &[Cut]) {
         for cut in cuts {
             if cut.kind == FrameKind::Header {
-                // Not every ffmpeg follows into another chain.
+                // Some ffmpeg versions stop decoding at a new Ogg chain, so each chain gets a new decoder.
                 (self.header, self.meter) = (Some(cut.data.clone()), None);
             }
             if self.is_watched()
@@ -87,7 +87,7 @@ impl Health {
         (self.meter, self.reading, self.next_start) = (None, Err(why), Instant::now() + self.backoff.step());
     }
 
-    /// Judges a source that has sent nothing for `idle`.
+    /// Updates the fault of a source that has sent nothing for `idle`.
     pub(super) fn look(&mut self, catalog: &Catalog, idle: Duration) {
         let after_ms = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_after_ms);
         self.after = after_ms.map(|ms| Duration::from_millis(ms.into()));
@@ -116,15 +116,17 @@ impl Health {
         metrics.problems.raise(&match fault {
             Fault::Silent => {
                 metrics.sources_silent_total.inc();
-                format!(
-                    "a source of {mount} has been silent for more than {after:?}; look at what goes into its encoder"
-                )
+                format!("a source of {mount} has been silent for more than {after:?}; check its encoder's audio input")
             }
             Fault::Frozen => {
                 metrics.sources_frozen_total.inc();
-                format!("a source of {mount} is frozen: connected, and nothing comes; look at its encoder and its line")
+                format!(
+                    "a source of {mount} is frozen: it is connected but sends no data; check its encoder and network"
+                )
             }
             Fault::Unknown(why) => format!("silence on {mount} would not be noticed: {why}"),
         })
     }
 }
+
+//~ Health>SourceHealth hear>feed look>check START_EVERY>MIN_START_INTERVAL BACK_OFF>RESTART_BACKOFF is_watched>is_enabled

@@ -1,5 +1,8 @@
-//! What makes this node a mount's origin: a place at the log, the claim in the store, and the frames that are put into the log for
-//! as long as it stands. Who sends may be an encoder, another station, or what stands in for a source.
+//! The origin of a mount: the node that writes the mount's log.
+//!
+//! A source becomes the origin with [`seize`], which takes this node's source slot and the cluster-wide claim. A
+//! [`Writer`] then appends frames for as long as the claim holds, and a [`Pump`] feeds the writer from a connection.
+//! The source may be an encoder, a relay or a fallback.
 
 mod body;
 mod claim;

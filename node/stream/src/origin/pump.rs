@@ -1,4 +1,7 @@
-//! A source's bytes into the mount log. While a source of another priority is on air it keeps its connection, and comes back.
+//! Copies a source's stream into the mount log.
+//!
+//! While a source with a higher priority is on air, the displaced source stays connected. It returns when the mount is
+//! free.
 
 use std::{sync::Arc, time::Duration};
 
@@ -38,75 +41,77 @@ use read_interval::read_at;
 pub use saved::SavedPump;
 use sender_frames::Numbering;
 
-/// While a source is not read, since it is ahead of time, it is so often noted that it lives.
+/// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The poll interval while frames are queued or held, or the source waits.
 const QUEUE_EVERY: Duration = Duration::from_millis(100);
-/// How often a dj's time is looked at, and a source's health.
+/// The poll interval for a DJ's time slot and a source's health.
 const TIME_EVERY: Duration = Duration::from_millis(500);
 
-/// How a source was let in.
+/// Records how a source authenticated, so that a later password change can disconnect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
-    /// The store's revision then.
+    /// The store's revision at the time of the login.
     pub(crate) revision: u64,
-    /// The dj's password hash.
+    /// The DJ's password hash at the time of the login. Empty for other sources.
     pub(crate) dj_hash: String,
 }
 
 impl Login {
-    /// For what the node fetches itself: no password lets it in.
+    /// The login of a source that the node runs itself, such as a relay or a transcoder. No password change revokes it.
     pub fn own() -> Self {
         Self { revision: u64::MAX, dj_hash: String::new() }
     }
 }
 
-/// A source that is connected to this node.
+/// Reads a source that is connected to this node, and writes its frames to the mount log while it is on air.
 pub struct Pump {
     claims: Claims,
     live: Arc<LiveMount>,
     origin: Origin,
     login: Login,
     seat: Seat,
-    /// While it is on air.
+    /// Set while the source is on air.
     writer: Option<Writer>,
-    /// While it is not.
+    /// Set while the source is not on air.
     waiting: Option<WaitingSource>,
-    /// The earliest time to go on air again, by the awake clock.
+    /// The earliest time to go on air again, by the clock that stops while the process is suspended.
     next_attempt: Duration,
     /// All frames pass through it on their way to the writer.
     regulator: Regulator,
     /// The players' buffer at the last step.
     last_buffer: PlayerBuffer,
-    /// Whether any of its audio was played since it went on air.
+    /// Whether any of the source's audio was played since it went on air.
     has_played: bool,
-    /// The epoch that it had last.
+    /// The source's current or most recent epoch.
     epoch: u64,
-    /// Until it is known what the source sends.
+    /// Inspects the first bytes until the format is known.
     detector: Detector,
     parser: Option<Parser>,
-    /// The newest headers, and the title: what it comes back with.
+    /// The newest headers. A source that returns to the air starts with them and with `title`.
     header: Option<Cut>,
     title: Option<Title>,
-    /// What of its beginning was heard already, where it goes on by content; and since when something comes.
+    /// Finds the part of the stream's beginning that the log already has. The instant is the arrival of the first
+    /// frames.
     overlap: Option<(Overlap, Instant)>,
     by_content: bool,
     codec: String,
     pace: Pace,
     play_time: PlayTime,
     health: Health,
-    /// It is ahead of time: more is read then.
+    /// When reading resumes, if the source is ahead of real time.
     resume: Instant,
     junk: Junk,
-    /// Where the source sends titles within its sound.
+    /// Set if the source sends ICY titles inside its audio.
     icy: Option<IcyExtractor>,
-    /// Where it sends frames with numbers.
+    /// Set if the source sends numbered frames.
     numbering: Option<Numbering>,
+    /// When the source last sent data, by the same clock as `next_attempt`.
     heard: Duration,
 }
 
 impl Pump {
-    /// A source with its claim; without one it waits until the mount is free for it.
+    /// Creates the pump of a source. If `on_air` is `None`, the source waits until it can claim the mount.
     pub async fn start(
         claims: Claims,
         live: Arc<LiveMount>,
@@ -121,7 +126,7 @@ impl Pump {
             None => None,
         };
         if writer.is_some() {
-            // It would come back over newer ones, when this source returns after a stall.
+            // Discard the stored title. Otherwise it would replace newer titles when this source returns after a stall.
             let _stale = live.take_title(&origin.dj);
             regulator.go_on_air();
         }
@@ -157,22 +162,24 @@ impl Pump {
         }
     }
 
-    /// Leaves out what the log has already of the source's beginning: it sends some of the past at first.
+    /// Skips the audio at the start of the stream that the log already has. Use it for a source that begins with a
+    /// burst of past audio.
     pub fn by_content(self) -> Self {
         Self { by_content: true, ..self }
     }
 
-    /// Reads a source evenly that comes in pieces of several seconds, and is never further ahead of time than this.
+    /// Reads at an even rate from a source that arrives in segments of several seconds. Reading is at most `ahead`
+    /// ahead of real time.
     pub fn evenly(self, ahead: Duration) -> Self {
         Self { pace: Pace::even(Instant::now().into_std(), ahead), ..self }
     }
 
-    /// The epoch that it holds, or held last.
+    /// The source's current or most recent epoch; 0 if it was never on air.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// Whether the mount is claimed for it.
+    /// Whether the source holds the mount's claim.
     pub fn is_on_air(&self) -> bool {
         self.writer.is_some()
     }
@@ -181,7 +188,7 @@ impl Pump {
         self.claims.context().on_air.clock().now()
     }
 
-    /// Pumps until the source ends or must.
+    /// Pumps until the source ends or must be disconnected, and returns the reason.
     pub async fn run(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -194,7 +201,7 @@ impl Pump {
         let (_counted, mut read_due) = (self.claims.context().on_air.count_source(), None);
         self.last_buffer = self.buffer();
         loop {
-            // As far as this process was awake to hear it.
+            // Time during which this process was suspended does not count.
             let left = self.silence_max().saturating_sub(self.now().saturating_sub(self.heard));
             if left.is_zero() {
                 return Ended::Silent;
@@ -210,7 +217,7 @@ impl Pump {
                 () = stop.cancelled() => return Ended::Stopped,
                 () = aside.cancelled(), if self.reconnects_by_itself() => return Ended::Overtaken,
                 () = aside.cancelled() => self.give_way("another source came to this node"),
-                // What is held may be new after all, though nothing more comes for a while.
+                // Frames held back as a possible overlap may turn out to be new, even if no more data arrives.
                 () = sleep(poll) => if self.overlap.is_some() { self.go_on(Vec::new()) },
                 Ok(()) = catalogs.changed() => {}
                 Ok(()) = leases.changed() => {}
@@ -235,7 +242,7 @@ impl Pump {
         }
     }
 
-    /// How long the source is left unread, because it is ahead of time.
+    /// How long to pause reading because the source is ahead of real time.
     fn pause(&mut self) -> Duration {
         let ahead = self.resume.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
         let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
@@ -246,7 +253,8 @@ impl Pump {
         pause
     }
 
-    /// Plays what is due, and follows the claim. Returns how the source ends, if it does.
+    /// Plays the frames that are due, and reacts to changes of the claim. Returns the end reason if the source must
+    /// end.
     async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<Ended> {
         if let Some(ended) = self.is_over(catalog).or_else(|| self.unplayable().map(Ended::Unplayable)) {
             return Some(ended);
@@ -267,7 +275,7 @@ impl Pump {
         }
     }
 
-    /// Takes in what the mount's settings mean for this source: its health, and whether it was given the mount.
+    /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
     fn follow(&mut self, catalog: &Catalog) {
         self.health.look(catalog, self.now().saturating_sub(self.heard));
         if let Some(writer) = &self.writer {
@@ -281,7 +289,7 @@ impl Pump {
         }
     }
 
-    /// Whether its mount is gone, or who sends may do so no more.
+    /// Returns the end reason if the mount was deleted, or the source was kicked or is no longer authorized.
     fn is_over(&self, catalog: &Catalog) -> Option<Ended> {
         let mount = match catalog.mounts.get(self.live.name()) {
             Some(mount) if self.writer.is_some() || self.live.is_in(catalog) => mount,
@@ -292,7 +300,7 @@ impl Pump {
         }
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let may_send = match mount.djs.get(&self.origin.dj) {
-            // One who was deleted and created anew has another password.
+            // A DJ who was deleted and created again has a different password hash.
             Some(dj) => dj.may_send(now_ms) && dj.password_hash == self.login.dj_hash,
             None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
         };
@@ -331,7 +339,7 @@ impl Pump {
         self.go_on(cuts);
     }
 
-    /// Puts into the log what of these, and of those that are held, was not heard.
+    /// Queues these frames and any held-back ones, except those that the log already has.
     fn go_on(&mut self, cuts: Vec<Cut>) {
         let now = Instant::now();
         let cuts = match &mut self.overlap {
@@ -343,17 +351,17 @@ impl Pump {
         self.append(cuts);
     }
 
-    /// Once it is known where the log ended in what comes, there is nothing more to be left out.
+    /// Stops looking for an overlap once the end of the log has been located in the stream.
     fn leave_overlap(&mut self) {
         let Some((overlap, _)) = self.overlap.take_if(|(overlap, _)| overlap.is_over()) else { return };
         let left_out_ms = overlap.dropped_us() / 1_000;
         if left_out_ms > 0 {
             self.regulator.expect_backlog();
-            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "it goes on where it ended");
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch, left_out_ms, "skipped audio already played");
         }
     }
 
-    /// Plays the rest of a stream whose connection has ended. Returns how the source has ended.
+    /// Plays the rest of a stream whose connection has ended. Returns the final end reason.
     async fn finish(&mut self, ended: Ended) -> Ended {
         // A sender resends what was not played.
         if self.numbering.is_some() {
@@ -383,11 +391,11 @@ impl Pump {
         }
     }
 
-    /// Begins with what the source sends. Gives the frames so far.
+    /// Starts parsing in the detected format. Returns the frames read so far.
     fn begin(&mut self, Detected { content_type, parser, cuts }: Detected) -> Vec<Cut> {
         if content_type != self.origin.content_type {
             let (mount, announced) = (self.live.name(), &self.origin.content_type);
-            tracing::info!(%mount, %announced, found = %content_type, "the source sends another type than it says");
+            tracing::info!(%mount, %announced, found = %content_type, "the source declared the wrong content type");
             self.origin.content_type = content_type;
         }
         self.parser = Some(parser);
@@ -411,7 +419,7 @@ impl Pump {
     fn append(&mut self, mut cuts: Vec<Cut>) {
         let Some(parser) = &mut self.parser else { return };
         self.health.hear(&self.origin.content_type, &cuts);
-        // What the stream itself says holds for what follows.
+        // A title embedded in the stream applies from its header on.
         let title = parser.take_title();
         let header = cuts.iter().rfind(|cut| cut.kind == FrameKind::Header);
         if header.is_some() || (self.codec.is_empty() && !cuts.is_empty()) {
@@ -430,3 +438,5 @@ impl Pump {
         self.enqueue(cuts.into_iter().map(Piece::Cut));
     }
 }
+
+//~ QUEUE_EVERY>QUEUE_POLL_INTERVAL TIME_EVERY>CHECK_INTERVAL own>internal heard>last_received by_content>skip_overlap evenly>with_even_pace resume>resume_at follow>apply_settings is_over>end_reason received>note_received take>push_audio go_on>push_cuts leave_overlap>finish_overlap

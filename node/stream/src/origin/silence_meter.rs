@@ -1,6 +1,6 @@
-//! Has a source's sound decoded, to hear for how long it has been silent.
+//! Decodes a source's audio with ffmpeg to measure how long it has been silent.
 //!
-//! The decoder is beside the stream, never in its way: what it does not take in time it does not get.
+//! The decoder never delays the stream. If it falls behind, it misses frames.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-/// Frames that wait for the decoder: more than a source may be ahead of time.
+/// The length of the decoder's queue. It covers more audio than a source may send ahead of real time.
 const FRAMES_MAX: usize = 1_024;
 
-/// For how long it has been silent, or why that is not known any more.
+/// How long the audio has been silent, or why the measurement has stopped.
 type Reading = Result<Duration, String>;
 
-/// A decoder of one chain. Dropped, it ends.
+/// Measures silence in one chain of a stream. Dropping it stops the decoder.
 pub(super) struct SilenceMeter {
     frames: mpsc::Sender<Bytes>,
     reading: watch::Receiver<Reading>,
@@ -28,11 +28,11 @@ pub(super) struct SilenceMeter {
 }
 
 impl SilenceMeter {
-    /// For a stream of this type that has been silent for so long.
+    /// Starts a decoder for this content type. `silent` is the silence measured so far.
     pub(super) fn start(content_type: &str, silent: Duration) -> Self {
         let (frames, waiting) = mpsc::channel(FRAMES_MAX);
         let (told, reading) = watch::channel(Ok(silent));
-        // The others begin with a mark, and are known at once.
+        // ffmpeg recognizes the other containers at once by their magic bytes.
         let format = match Container::of_mime(content_type) {
             Container::Mp3 => "-f mp3",
             Container::Adts => "-f aac",
@@ -46,7 +46,7 @@ impl SilenceMeter {
         Self { frames, reading, _task: AbortOnDropHandle::new(task) }
     }
 
-    /// Takes the next frame; false where the decoder is far behind, or gone.
+    /// Queues the next frame. Returns false if the decoder is far behind or has exited.
     pub(super) fn push(&self, frame: &Bytes) -> bool {
         self.frames.try_send(frame.clone()).is_ok()
     }
@@ -85,3 +85,5 @@ async fn decode(
     }
     ffmpeg.ended().await
 }
+
+//~ told>readings air>dead_air

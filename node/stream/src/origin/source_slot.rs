@@ -1,4 +1,4 @@
-//! The slot for a mount's source on this node: one at a time.
+//! A mount's source slot on this node, which holds one source at a time.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,14 +13,14 @@ use crate::{
     logs::{LiveMount, Seat, SourceHandle},
 };
 
-/// How long a source that has to go is given to leave the slot.
+/// How long a displaced source may take to leave the slot.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// Claims a mount for a source, and gives it this node's slot. A working source is displaced only after its successor holds the claim.
 ///
 /// # Errors
-/// The response for the source.
+/// Another source holds the mount, or the claim cannot be recorded.
 pub async fn seize(
     claims: &Claims,
     live: &Arc<LiveMount>,
@@ -44,8 +44,9 @@ pub async fn seize(
     })
 }
 
-/// Takes the slot if it is free, or its source has a lower priority or has stalled. A newcomer that may be the same encoder, with
-/// its dead connection in the slot, waits for that: encoders take a refusal as final.
+/// Takes the slot if it is free, or if its source has a lower priority or has stalled. The newcomer may be the same
+/// encoder, whose dead connection still holds the slot. It then waits for the stall, because encoders do not retry
+/// after a rejection.
 async fn free_slot(
     ctx: &Context,
     live: &Arc<LiveMount>,
@@ -84,7 +85,7 @@ async fn free_slot(
     take_slot(live, seat, || true).await
 }
 
-/// Waits for the slot. `evict` asks its source to leave, and returns false if that one must stay.
+/// Waits for the slot. `evict` asks the current source to leave, and returns false if that source must stay.
 pub async fn take_slot(live: &Arc<LiveMount>, seat: &Seat, evict: impl Fn() -> bool) -> Option<SourceHandle> {
     let taken = async {
         loop {
@@ -99,3 +100,5 @@ pub async fn take_slot(live: &Arc<LiveMount>, seat: &Seat, evict: impl Fn() -> b
     };
     timeout(LEAVE_TIMEOUT, taken).await.ok().flatten()
 }
+
+//~ POLL_EVERY>POLL_INTERVAL

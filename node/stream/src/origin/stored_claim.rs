@@ -11,7 +11,7 @@ use autoradio_store::Proposed;
 use autoradio_watched::News;
 use tokio::time::timeout;
 
-/// How long a node that has just started, or lost its lease, is given to get one.
+/// How long to wait for a node lease after the node has started or lost its lease.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long deleting a claim may take; the sweep tries again.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,7 +55,7 @@ pub(super) async fn store(
         // The other claim is in the catalog now, because the proposal was applied here.
         Ok(_) => Err(StoreError::Changed),
         Err(error) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {
-            // This node was cut off, and does not know yet that its lease has expired. It gets another at once.
+            // This node was partitioned and has not yet noticed that its lease expired. It gets a new lease at once.
             let renewed = timeout(
                 raft.peers().consensus_timeout(LEASE_TIMEOUT),
                 raft.watch_node_lease().until(|now| *now != Some(lease)),
@@ -67,8 +67,8 @@ pub(super) async fn store(
     }
 }
 
-/// Proposes a claim, and again if the leader changes meanwhile: a leader that lost its power never responds. If the first
-/// proposal was applied after all, the claim is this node's own.
+/// Proposes a claim, and proposes it again if the leader changes meanwhile, because a leader that lost power never
+/// responds. If the first proposal was applied after all, the stored claim already belongs to this node.
 async fn propose(raft: &RaftHandle, command: Command) -> Result<Proposed, RaftError> {
     let mut status = raft.watch_status();
     let asked = status.latest().leader;
@@ -100,3 +100,5 @@ pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
         Err(_) => tracing::debug!(%mount, "deleting a released claim timed out; retrying"),
     }
 }
+
+//~ asked>first_leader

@@ -17,28 +17,31 @@ use super::{
 use crate::context::Context;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-/// A claim without a source is released after this many sweeps. A sender whose line broke is back by then, or is covered.
+/// A claim without a source is released after this many sweeps. By then a disconnected sender has reconnected or been
+/// replaced.
 const ORPHAN_SWEEPS: u32 = 4;
-/// A log with a higher epoch is a fork if it is seen this many times. Once may be a claim that has not arrived yet.
+/// Another node's log with a higher epoch counts as a fork after this many sweeps. A single sighting may be a claim
+/// still in transit.
 const FORK_SWEEPS: u32 = 2;
 /// A release is reported for this many sweeps, because a proposal that timed out may still store the claim.
 const RELEASED_SWEEPS: u32 = 60;
-/// Writes per sweep. They share log entries, and 1,000 provisional claims are stored within four sweeps.
+/// The maximum number of writes per sweep. They share Raft log entries, and 1,000 provisional claims are stored within
+/// four sweeps.
 const WRITES_MAX: usize = 256;
 
 /// The state of this node's claim on one mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Finding {
     Settled,
-    /// No source holds it. It was left by a broken connection, a failed attempt, or the previous process.
+    /// No source holds the claim. It was left by a broken connection, a failed attempt, or the previous process.
     Orphaned(u64),
-    /// Another claim has replaced it.
+    /// Another claim has replaced this one.
     Replaced(u64),
-    /// It is in force, but not in the store.
+    /// The claim is in force, but not in the store.
     Provisional(Arc<Origin>),
     /// Another node's log has a higher epoch, so that node rejects this claim's frames.
     Forked(u64),
-    /// It was released, but is still in the store.
+    /// The claim was released, but is still in the store.
     Undeleted(u64),
     Released,
 }
@@ -51,7 +54,7 @@ struct Snapshot {
 }
 
 impl Snapshot {
-    /// `source_epoch` is that of the source on this node; 0 while it is making its claim.
+    /// `source_epoch` is the epoch of the source on this node; 0 while that source is making its claim.
     fn finding(&self, mount: &MountName, report: &ClaimReport, source_epoch: Option<u64>) -> Finding {
         let stored = self.stored.origins.get(mount).filter(|claim| claim.origin.node == self.view.me);
         let unreleased = stored.filter(|claim| claim.epoch > report.released).cloned();
@@ -74,12 +77,12 @@ impl Snapshot {
     }
 }
 
-/// Runs until the node stops.
+/// Checks this node's claims every second until the node stops. Releases abandoned claims and stores provisional ones.
 pub async fn sweep(ctx: Context) {
     let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
     while ctx.stop.run_until_cancelled(sleep(SWEEP_EVERY)).await.is_some() {
         while writes.try_join_next().is_some() {}
-        // While earlier writes are in flight, the same ones would be repeated.
+        // Wait for writes in flight, or this sweep would repeat them.
         let may_write = writes.is_empty() && ctx.raft.has_majority();
         seen = findings(&ctx, &seen);
         for (mount, (finding, times)) in &seen {
@@ -120,7 +123,8 @@ pub async fn sweep(ctx: Context) {
     }
 }
 
-/// The finding for each mount on which this node has a claim or a report, and in how many sweeps in a row it was made.
+/// The state of each mount on which this node has a claim or a report, with the number of consecutive sweeps that saw
+/// that state.
 fn findings(ctx: &Context, before: &BTreeMap<MountName, (Finding, u32)>) -> BTreeMap<MountName, (Finding, u32)> {
     let (table, no_report) = (ctx.raft.claims(), ClaimReport::default());
     let (own, now) =
@@ -170,3 +174,5 @@ mod tests {
         }
     }
 }
+
+//~ SWEEP_EVERY>SWEEP_INTERVAL Finding>ClaimState findings>claim_states

@@ -1,4 +1,4 @@
-//! Frames into a mount's log, for as long as this node holds the claim.
+//! Appends frames to a mount's log for as long as this node holds the claim.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,33 +12,37 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{Claims, Held, Urgency, claim, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
-/// How long a holder that lost its lease tries to claim the mount anew: after a pause of its process it has to find the cluster
-/// first, and get another lease. Meanwhile nothing of its source goes out.
+/// How long a holder that lost its lease tries to claim the mount again. After its process was suspended, it must first
+/// reach the cluster and get a new lease. The source is not played meanwhile.
 const RECLAIM_LIMIT: Duration = Duration::from_secs(10);
-/// The first wait between two tries, and the longest.
+/// The initial and the maximum delay between attempts.
 const RECLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// How the claim stands, as this node sees it.
+/// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Standing {
+    /// The claim is in force.
     Held,
-    /// The mount is no more.
+    /// The mount was deleted.
     Deleted,
-    /// This claim has a higher epoch.
+    /// The given origin has claimed the mount with a higher epoch.
     Overtaken(Arc<Origin>),
     /// The mount must be claimed again: the claim is gone, the priority has risen, or a merge epoch is needed.
     Lost,
 }
 
-/// How far a sender that numbers its frames has come, before the piece that is being put into the log and after it.
+/// A sender's progress before and after the piece that is being written to the log.
 #[derive(Clone, Copy, Debug)]
 pub struct Count {
+    /// The sender's id.
     pub sender: u64,
+    /// The number at which the sender would resume without this piece.
     pub before: u64,
+    /// The number at which the sender would resume after this piece.
     pub after: u64,
 }
 
-/// Puts frames into a mount's log under this node's claim.
+/// Appends frames to a mount's log under this node's claim.
 pub struct Writer {
     claims: Claims,
     live: Arc<LiveMount>,
@@ -46,11 +50,11 @@ pub struct Writer {
     origin: Origin,
     held: Held,
     would_repeat: bool,
-    /// Once it is known what comes.
+    /// Set once the stream's format is known.
     splicer: Option<Splicer>,
-    /// From its first frame on.
+    /// Set from the first frame on.
     segmenter: Option<Segmenter>,
-    /// The newest title. One that comes before the epoch begins is written then.
+    /// The newest title. A title that arrives before the epoch begins is written when it begins.
     title: Option<Title>,
     /// Whether the log's audio is in this writer's container.
     continues_stream: bool,
@@ -59,7 +63,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Fetches what other nodes have of the epochs before; this one begins with [`Writer::begin`].
+    /// Fetches the end of earlier epochs from other nodes. The new epoch starts with [`Writer::begin`].
     pub async fn start(
         claims: &Claims,
         live: &Arc<LiveMount>,
@@ -68,7 +72,7 @@ impl Writer {
         held: Held,
     ) -> Self {
         let tail = claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.former).await;
-        // A sender that comes back to this node has found no better one.
+        // A sender that reconnects to the same node has found no node with a longer log.
         let has_moved_here = origin.sender.is_some_and(|sender| sender.turn > 0) && held.former != Some(origin.node);
         let would_repeat = tail == Tail::Incomplete && has_moved_here;
         if !would_repeat {
@@ -93,27 +97,29 @@ impl Writer {
         }
     }
 
+    /// The epoch of the writer's claim.
     pub fn epoch(&self) -> u64 {
         self.held.epoch
     }
 
-    /// Whether its sender would resend frames that other nodes have played. The log still accepts those frames from them until
-    /// the epoch begins.
+    /// Whether the sender would resend frames that other nodes have already played. The log still accepts those frames
+    /// from these nodes until the epoch begins.
     pub fn would_repeat(&self) -> bool {
         self.would_repeat
     }
 
-    /// Has the claim made anew, if this is higher than its priority.
+    /// Raises the source's priority. If it rises, [`Writer::standing`] asks for a new claim.
     pub(crate) fn raise_priority(&mut self, priority: i32) {
         self.origin.priority = self.origin.priority.max(priority);
     }
 
-    /// The place that it has on this node.
+    /// The source's slot on this node.
     pub fn handle(&self) -> &SourceHandle {
         &self.handle
     }
 
-    /// Begins the epoch with what comes, whatever the source said: listeners are told that type.
+    /// Begins the epoch. Listeners receive `content_type`, which is the detected type and may differ from the declared
+    /// one.
     pub fn begin(&mut self, content_type: &str) {
         content_type.clone_into(&mut self.origin.content_type);
         let before = self.live.with_log(|log| Some(log.epoch_start(log.newest()?.epoch)?.content_type.clone()));
@@ -138,7 +144,7 @@ impl Writer {
         self.tell_joint();
     }
 
-    /// Begins the epoch in the middle of the stream that this splicer was at, with nobody else between.
+    /// Begins the epoch in mid-stream, at the position of `splicer`. No other source may have been on air in between.
     pub fn go_on(&mut self, mut splicer: Splicer) {
         let is_merge = self.live.needs_merge();
         self.live.set_needs_merge(false);
@@ -147,23 +153,23 @@ impl Writer {
         if is_merge {
             splicer.force_chain();
         }
-        // It may have seen frames that the log refused.
+        // The old segmenter may have seen frames that the log rejected.
         self.segmenter = None;
         self.joint_told = splicer.joint().is_some();
         self.splicer = Some(splicer);
     }
 
-    /// Says which of a sender's pieces comes next, alone.
+    /// Sets the sender's progress for the next write, which must contain exactly one piece.
     pub fn count(&mut self, count: Count) {
         self.count = Some(count);
     }
 
-    /// What another writer can go on with.
+    /// Returns the splicer, with which another writer can continue the stream.
     pub(crate) fn into_splicer(self) -> Option<Splicer> {
         self.splicer
     }
 
-    /// Puts frames into the log; none before it has begun.
+    /// Appends frames to the log. Frames are dropped before [`Writer::begin`].
     pub fn push(&mut self, cuts: impl IntoIterator<Item = Cut>) {
         let Some(splicer) = &mut self.splicer else { return };
         let frames: Vec<_> = cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect();
@@ -175,16 +181,18 @@ impl Writer {
         self.tell_joint();
     }
 
+    /// Appends a title to the log, or keeps it until the epoch begins.
     pub fn title(&mut self, title: &Title) {
         self.title = Some(title.clone());
         let Some(splicer) = &mut self.splicer else { return };
-        // A fallback is to come and go unnoticed, and VLC pauses where an Ogg chain begins.
+        // A fallback must start and end unnoticed, and VLC pauses at the start of an Ogg chain.
         let frame = if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
         self.put(vec![frame]);
     }
 
+    /// Checks the writer's claim against `catalog` and this node's current `lease`.
     pub fn standing(&self, catalog: &Catalog, lease: Option<LeaseId>) -> Standing {
-        // A picture from before the claim says nothing on it.
+        // A catalog that is older than the claim cannot contain it.
         if self.held.lease.is_some() && catalog.revision.unsigned_abs() < self.held.epoch {
             return Standing::Held;
         }
@@ -197,7 +205,7 @@ impl Writer {
                 Standing::Lost
             }
             Some(_) if self.live.needs_merge() && self.claims.are_possible() => Standing::Lost,
-            // Without a majority, nobody can say that the lease is gone.
+            // Without a majority the node's lease is unknown, and the claim counts as held.
             Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => Standing::Held,
             _ => Standing::Lost,
         }
@@ -206,7 +214,7 @@ impl Writer {
     /// Continues the stream under another epoch, unless another source has the mount.
     ///
     /// # Errors
-    /// Why there is none.
+    /// Returns a description of why the stream cannot continue.
     pub async fn claim_again(&mut self) -> Result<(), String> {
         let before = self.held.epoch;
         let (until, mut backoff) = (Instant::now() + RECLAIM_LIMIT, Backoff::new(RECLAIM_EVERY.0, RECLAIM_EVERY.1));
@@ -214,9 +222,9 @@ impl Writer {
             let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Usual)).await {
                 Ok(Ok(held)) => break held,
                 Ok(Err(Refuse::MountInUse)) => return Err(Refuse::MountInUse.text()),
-                // Its lease may be one that is over, which it has not heard yet.
+                // The node's lease may have expired without the node knowing it yet, so retry.
                 Ok(Err(refuse)) => refuse.text(),
-                Err(_) => format!("no answer within {RECLAIM_LIMIT:?}"),
+                Err(_) => format!("no response within {RECLAIM_LIMIT:?}"),
             };
             if Instant::now() >= until || !self.live.is_in(&self.claims.context().raft.catalog()) {
                 return Err(why);
@@ -224,7 +232,7 @@ impl Writer {
             sleep(backoff.step()).await;
         };
         self.handle.received();
-        tracing::info!(mount = %self.live.name(), epoch = self.held.epoch, "the mount was claimed anew");
+        tracing::info!(mount = %self.live.name(), epoch = self.held.epoch, "the mount was claimed again");
         // The parser is in the middle of the source's stream, and so is the splicer.
         let newest = self.live.newest().map_or(0, |newest| newest.epoch);
         if newest > before {
@@ -243,7 +251,7 @@ impl Writer {
 
     fn put(&mut self, frames: Vec<Frame>) {
         if let Some(Count { sender, before, after }) = self.count {
-            // What the splicer puts in front of a piece is not that piece.
+            // Frames that the splicer inserts before a piece do not advance the sender's progress.
             let next = |at| if at + 1 == frames.len() { after } else { before };
             let mark = |(at, frame): (usize, &Frame)| Progress { position: frame.position, sender, next: next(at) };
             self.live.mark_progress(frames.iter().enumerate().map(mark));
@@ -254,8 +262,8 @@ impl Writer {
             .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));
         let marks = segmenter.push(&frames);
         if let Err(error) = self.live.append_marked(frames, &marks, None) {
-            // A newer epoch came into the log: the catalog will say so in a moment, and the writer ends.
-            tracing::debug!(mount = %self.live.name(), %error, "frames were not taken");
+            // The log has a newer epoch. The catalog will show that shortly, which ends this writer.
+            tracing::debug!(mount = %self.live.name(), %error, "the mount log rejected frames");
         }
     }
 
@@ -272,8 +280,10 @@ impl Writer {
             }
             Joint::NewChain => {
                 metrics.splices_new_chain_total.inc();
-                tracing::warn!(%mount, epoch, "a new chain begins: the source's codec or its settings are others");
+                tracing::warn!(%mount, epoch, "a new chain begins: the source's codec or its settings have changed");
             }
         }
     }
 }
+
+//~ RECLAIM_LIMIT>RECLAIM_TIMEOUT RECLAIM_EVERY>RECLAIM_BACKOFF Standing>ClaimStatus standing>claim_status Count>SenderProgress count#2>set_progress count#0>sender_progress joint_told>is_joint_reported tell_joint>report_joint go_on>resume put>append

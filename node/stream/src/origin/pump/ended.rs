@@ -1,4 +1,4 @@
-//! Why a source ended.
+//! The reasons for which a source ends.
 
 use autoradio_media::Unplayable;
 
@@ -7,25 +7,25 @@ use crate::origin::BodyError;
 /// Why a source ended.
 #[derive(Debug)]
 pub enum Ended {
-    /// By itself.
+    /// The source closed its connection.
     Source,
-    /// By itself, and it has said so: one that numbers its frames comes back otherwise.
+    /// A sender announced the end of its stream. Without that announcement it is expected to reconnect.
     Done,
-    /// Its connection broke.
+    /// The connection broke, or the body is invalid.
     Broke(BodyError),
-    /// It sent nothing.
+    /// The source sent no data for longer than its timeout.
     Silent,
-    /// Nobody could play what it sent.
+    /// The source sent data that no player can decode.
     Unplayable(Unplayable),
-    /// An operator, a newcomer in place of a stalled one, or the node's end.
+    /// An operator kicked the source, a new source replaced it after a stall, or the node is stopping.
     Stopped,
-    /// The mount is no more.
+    /// The mount was deleted.
     Deleted,
-    /// Who sends may do so no more.
+    /// The password changed, the DJ was deleted, or the DJ's time slot ended.
     Revoked,
-    /// Another holds the mount.
+    /// Another source holds the mount.
     Overtaken,
-    /// The claim was lost.
+    /// The claim was lost and could not be renewed, for the given reason.
     LeaseLost(String),
 }
 
@@ -33,15 +33,17 @@ impl std::fmt::Display for Ended {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Source => f.write_str("the source ended"),
-            Self::Done => f.write_str("the source has sent all"),
+            Self::Done => f.write_str("the source finished its stream"),
             Self::Broke(error) => write!(f, "{error}"),
             Self::Silent => f.write_str("the source sent nothing for too long"),
             Self::Unplayable(why) => write!(f, "the source was refused: {why}"),
-            Self::Stopped => f.write_str("it was told to end"),
+            Self::Stopped => f.write_str("the node disconnected the source"),
             Self::Deleted => f.write_str("the mount was deleted"),
-            Self::Revoked => f.write_str("who sends may do so no more"),
+            Self::Revoked => f.write_str("the source is no longer authorized"),
             Self::Overtaken => f.write_str("another source holds the mount"),
-            Self::LeaseLost(why) => write!(f, "the claim was lost and could not be made anew: {why}"),
+            Self::LeaseLost(why) => write!(f, "the claim was lost and could not be renewed: {why}"),
         }
     }
 }
+
+//~ Ended>EndReason Source>Closed Done>Finished Broke>ReadFailed Silent>TimedOut LeaseLost>ClaimLost

@@ -1,4 +1,4 @@
-//! How long a source may send nothing, or nothing that can be played.
+//! Timeouts for a source that sends no data, or no playable data.
 
 use std::time::Duration;
 
@@ -7,37 +7,40 @@ use autoradio_media::{Parser, Unplayable};
 
 use super::Pump;
 
-/// An encoder whose line is dead is noticed by TCP, and one that hangs gives way to the next source or the fallback; this only ends
-/// one that hangs unnoticed. Lossless silence fills a page in 27 s at 44.1 kHz, and in twice that at half the rate.
+/// The default idle timeout. It is a last resort: TCP detects a dead connection, and a stalled encoder is replaced by
+/// the next source or the fallback. It is long because lossless silence takes 27 s to fill an Ogg page at 44.1 kHz, and
+/// twice that at half the rate.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(120);
-/// For one that has not begun to send, and for another station, which can be asked again.
+/// The idle timeout for a source that has not sent audio yet, and for a relay, which can simply reconnect.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A transcoder of this node is silent while its source is, and is ended by the node after that.
+/// The idle timeout for a local transcoder. It sends nothing while its input mount has no source, and the node stops it
+/// later.
 const TRANSCODER_TIMEOUT: Duration = Duration::from_secs(90);
-/// How long bytes may come in which there is no frame: at the start, and later, when it may be a file's damage or its cover.
+/// How long a source may send bytes without a valid frame at the start of its stream.
 const JUNK_AT_START_MAX: Duration = Duration::from_secs(4);
+/// The same limit later in the stream, where such bytes may be a damaged part of a file or its cover art.
 const JUNK_MAX: Duration = Duration::from_secs(10);
 
-/// How long a mount's source may send nothing.
+/// The idle timeout for the sources of this mount.
 pub fn source_timeout(mount: &Mount) -> Duration {
     mount.source_timeout_ms.map_or(SOURCE_TIMEOUT, |ms| Duration::from_millis(ms.into()))
 }
 
-/// Bytes that were passed over since the last frame.
+/// Tracks the bytes that the parser has skipped since the last valid frame.
 #[derive(Debug, Default)]
 pub(super) struct Junk {
-    /// All that were ever passed over, when that was looked at last.
+    /// The parser's total of skipped bytes at the last check.
     skipped_bytes: u64,
     since: Option<Duration>,
 }
 
 impl Junk {
-    /// None, after so many bytes that do not count.
+    /// Starts tracking from the parser's current total.
     pub(super) fn after(skipped_bytes: u64) -> Self {
         Self { skipped_bytes, since: None }
     }
 
-    /// For how long it has come, if more has.
+    /// If more bytes were skipped since the last check, returns how long the parser has been skipping.
     fn grown_for(&mut self, skipped_bytes: u64, now: Duration) -> Option<Duration> {
         let has_grown = std::mem::replace(&mut self.skipped_bytes, skipped_bytes) < skipped_bytes;
         has_grown.then(|| now.saturating_sub(*self.since.get_or_insert(now)))
@@ -45,9 +48,10 @@ impl Junk {
 }
 
 impl Pump {
-    /// How long it may send nothing.
+    /// How long this source may send no data.
     pub(super) fn silence_max(&self) -> Duration {
-        // Not the view: it may lack a mount that was made a moment ago, and nothing would ask again.
+        // Read the catalog, because the view may lack a mount that was just created and nothing would trigger a second
+        // read.
         let catalog = self.claims.context().raft.catalog();
         match (self.origin.priority, catalog.mounts.get(self.live.name())) {
             (TRANSCODER_PRIORITY, _) => TRANSCODER_TIMEOUT,
@@ -62,7 +66,7 @@ impl Pump {
         self.parser.as_ref().map_or_else(|| self.detector.skipped_bytes(), Parser::skipped_bytes)
     }
 
-    /// Why its listeners hear nothing though it sends, if that is so.
+    /// Returns the reason if the source sends data that cannot be played.
     pub(super) fn unplayable(&mut self) -> Option<Unplayable> {
         let (sure, limit) = match &self.parser {
             None => (self.detector.unplayable(), JUNK_AT_START_MAX),
@@ -76,3 +80,5 @@ impl Pump {
         sure.or_else(|| (self.junk.grown_for(skipped_bytes, now)? >= limit).then_some(Unplayable::NoFrames))
     }
 }
+
+//~ silence_max>idle_timeout JUNK_AT_START_MAX>JUNK_AT_START_TIMEOUT JUNK_MAX>JUNK_TIMEOUT Junk>JunkTracker sure>certain

@@ -1,4 +1,4 @@
-//! Performs the steps of a source's regulator: frames into the log, splices, and filled gaps.
+//! Executes the steps of a source's regulator: writing frames, splicing, and filling gaps.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ impl Pump {
         self.live.player_buffer(settings.as_deref())
     }
 
-    /// Hands pieces that have arrived to the regulator.
+    /// Passes received frames and titles to the regulator.
     pub(super) fn enqueue(&mut self, pieces: impl IntoIterator<Item = Piece>) {
         let (now, next) = (self.live.playout_time(), self.numbering.as_ref().map_or(0, |numbering| numbering.received));
         for piece in pieces {
@@ -23,7 +23,7 @@ impl Pump {
         }
     }
 
-    /// Plays what is due.
+    /// Writes the queued frames that are due.
     pub(super) async fn play(&mut self) {
         if !self.regulator.has_queued() {
             return;

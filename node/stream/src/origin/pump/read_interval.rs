@@ -1,7 +1,7 @@
-//! A node with many sources reads them all at the same moments, a few times a second.
+//! Batches reads: a node with many sources reads all of them together, a few times a second.
 //!
-//! The cost of a source is mostly per read, and that of a copy per batch and packet. Encoders write up to 40 times a second. Read
-//! together, their frames reach another node in one write.
+//! A source costs CPU mostly per read, and replication costs mostly per batch and packet. Encoders write up to 40 times
+//! a second. If all sources are read together, their frames reach another node in one write.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -14,12 +14,13 @@ use tokio::{
 use super::{Body, Ended, Pump};
 use crate::origin::error::BodyError;
 
-/// From this many sources on a node, the interval between reads. The longest stays well below the playout clock's tolerance.
+/// Pairs of a minimum number of sources and the read interval. The longest interval is well below the playout clock's
+/// tolerance.
 const INTERVALS: [(usize, Duration); 2] = [(64, Duration::from_millis(250)), (16, Duration::from_millis(100))];
-/// Reads in a row before the source's task attends to anything else. Over TLS each read returns one record.
+/// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;
 
-/// The next moment at which a node with so many sources reads them; `None` if it reads at once.
+/// The time of the next batched read on a node with this many sources; `None` if reads are not batched.
 fn next_read(sources: usize, now: Instant) -> Option<Instant> {
     static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
     let (_, interval) = INTERVALS.into_iter().find(|(least, _)| sources >= *least)?;
@@ -27,7 +28,7 @@ fn next_read(sources: usize, now: Instant) -> Option<Instant> {
     Some(now + interval - Duration::from_nanos(u64::try_from(past_ns).ok()?))
 }
 
-/// The next bytes of a source, not before `due`.
+/// Reads the next bytes of a source, but not before `due`.
 pub(super) async fn read_at(
     due: Option<Instant>,
     body: &mut Body,
@@ -40,7 +41,8 @@ pub(super) async fn read_at(
 }
 
 impl Pump {
-    /// Takes a read, and on a node with many sources all else that has arrived. Returns when to read next, or how the source ended.
+    /// Processes one read. If reads are batched, also processes all other data that has arrived. Returns the time of
+    /// the next read, or the end reason.
     pub(super) async fn take_arrived(
         &mut self,
         mut read: Result<Option<bytes::Bytes>, BodyError>,
@@ -76,3 +78,5 @@ mod tests {
         assert_eq!([0, 1, 249, 250].map(|ms| next(ms).as_millis()), [250, 250, 250, 500]);
     }
 }
+
+//~ take_arrived>process_reads sources_of_a_busy_node_share_their_moments>busy_node_reads_its_sources_at_the_same_instants

@@ -1,4 +1,4 @@
-//! A source in the middle of its stream, as it is handed to the next process.
+//! Saves and restores a pump in mid-stream, for the handover to the next process.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,15 +20,16 @@ use crate::{
     origin::{Claims, Urgency, Writer, seize},
 };
 
-/// How long the source is left unread while the new process finds its cluster: what the kernel holds of it. Then it is read, and
-/// waits as one that gave way.
+/// How long the new process tries to claim the mount before it reads the source. The kernel buffers about this much
+/// audio. After the timeout the source is read again and waits like a displaced one.
 const CLAIM_LIMIT: Duration = Duration::from_secs(15);
-/// The first wait between two tries, and the longest.
+/// The initial and the maximum delay between attempts.
 const CLAIM_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
-/// What a [`Pump`] knows of its stream.
+/// The state of a [`Pump`] that is passed to the next process. Other releases read its serialized form.
 #[derive(Serialize, Deserialize)]
 pub struct SavedPump {
+    /// The source's description, as it appears in its claim.
     pub origin: Origin,
     login: Login,
     epoch: u64,
@@ -45,7 +46,7 @@ pub struct SavedPump {
 }
 
 impl Pump {
-    /// Gives up its slot on this node, but not its claim.
+    /// Saves the pump's state. Frees the source slot on this node, but keeps the claim.
     pub fn save(self) -> SavedPump {
         let joins = self.regulator.is_covered();
         let Self { origin, login, epoch, writer, detector, parser, header, title, icy, codec, .. } = self;
@@ -53,7 +54,7 @@ impl Pump {
         SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec }
     }
 
-    /// Goes on with the next byte, under a new epoch.
+    /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
     pub async fn resume(claims: Claims, live: Arc<LiveMount>, seat: Seat, saved: SavedPump) -> Self {
         let SavedPump { origin, login, epoch, is_on_air, detector, parser, splicer, header, title, joins, icy, codec } =
             saved;
@@ -62,7 +63,7 @@ impl Pump {
         pump.regulator.set_header(pump.header.clone());
         pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
         let catalog = pump.claims.context().raft.catalog();
-        // Between the two processes: its next epoch would be beyond the kick.
+        // The source was kicked during the handover. A new epoch would escape the kick.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
             pump.seat.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
@@ -84,7 +85,7 @@ impl Pump {
                 }
                 Err(Refuse::Busy(_)) if Instant::now() < deadline => sleep(backoff.step()).await,
                 Err(refuse) => {
-                    tracing::warn!(mount = %self.live.name(), "the source that was taken over waits: {}", refuse.text());
+                    tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {}", refuse.text());
                     return None;
                 }
             }
@@ -102,7 +103,7 @@ impl Pump {
                 self.regulator.cover();
                 return self.return_with(writer);
             }
-            // It is not known yet what it sends.
+            // The source's format is not known yet.
             None => {
                 self.title.iter().for_each(|title| writer.title(title));
                 self.regulator.go_on_air();
@@ -112,3 +113,5 @@ impl Pump {
         (self.epoch, self.writer, self.waiting) = (writer.epoch(), Some(writer), None);
     }
 }
+
+//~ CLAIM_LIMIT>CLAIM_TIMEOUT CLAIM_EVERY>CLAIM_BACKOFF go_on_with>resume_with nobody_between>is_uninterrupted

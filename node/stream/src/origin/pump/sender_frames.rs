@@ -1,4 +1,4 @@
-//! A source that sends frames with numbers (`radioctl send`), and goes on where the log ends.
+//! Handles a sender (`radioctl send`), which numbers its frames so that it can resume where the log ends.
 
 use autoradio_icy::sender_messages::Report;
 use autoradio_media::{Cut, Numbered, Parser, Piece, playout::SourceKind};
@@ -8,10 +8,10 @@ use tokio::{sync::watch, time::Instant};
 use super::{Ended, Junk, Pump};
 use crate::origin::{BodyError, Writer, writer::Count};
 
-/// What a pump knows of such a source.
+/// The pump's state for a sender.
 pub(super) struct Numbering {
     sender: u64,
-    /// What is no whole message yet.
+    /// Received bytes that do not form a complete message yet.
     read: BytesMut,
     /// [`Numbered::next`] of the last piece that was received, and of the last that was written to the log.
     pub(super) received: u64,
@@ -21,15 +21,15 @@ pub(super) struct Numbering {
 }
 
 impl Numbering {
-    /// The count for writing the piece before `next`.
+    /// The sender's progress before and after the piece that precedes `next`.
     pub(super) fn count_to(&self, next: u64) -> Count {
         Count { sender: self.sender, before: self.written.max(next.saturating_sub(1)).min(next), after: next }
     }
 }
 
 impl Pump {
-    /// Takes numbered frames from now on, if the source sends them. Returns the reports for it. `is_resumed`: the stream has been
-    /// on air through an earlier connection.
+    /// If the source is a sender, switches to numbered frames and returns the progress reports to send back.
+    /// `is_resumed` means that the stream was on air through an earlier connection.
     pub fn number(&mut self, is_resumed: bool) -> Option<watch::Receiver<Report>> {
         let sender = self.origin.sender?.id;
         let (own, newest) = self.live.with_log(|log| (log.progress_of(sender), log.newest()));
@@ -50,7 +50,8 @@ impl Pump {
                 self.regulator.go_on_air();
             }
         }
-        // All that it kept while its line was away comes at once; held up, it would have no room for the next time.
+        // The sender's backlog from the outage arrives at once. Throttling it would leave the sender no buffer space
+        // for the next outage.
         self.pace.make_up();
         Some(told)
     }
@@ -60,13 +61,14 @@ impl Pump {
         self.writer.as_ref().is_some_and(Writer::would_repeat)
     }
 
-    /// Whether the connection ends when the source has to give way. A sender reconnects, and a file then resumes where the log ends.
-    /// Dead air is passed over instead.
+    /// Whether the connection is closed when the source is displaced. A sender reconnects, and a file then resumes
+    /// where the log ends. A sender with dead air stays connected, so that the dead air is skipped.
     pub(super) fn reconnects_by_itself(&self) -> bool {
         self.numbering.is_some() && !self.health.is_dead_air()
     }
 
-    /// Reports to a sender how far its frames have come. Those that arrive while it waits must not be sent again.
+    /// Reports the sender's progress. Frames that arrive while the sender waits count as delivered, so that it does not
+    /// resend them.
     pub(super) fn report_progress(&mut self) {
         let waits = !self.is_on_air();
         let Some(Numbering { report, reports, received, written, .. }) = &mut self.numbering else { return };
@@ -78,7 +80,7 @@ impl Pump {
         reports.send_replace(report.clone());
     }
 
-    /// Takes the next bytes, of whatever source; how it has ended, if they say so.
+    /// Processes received bytes from any kind of source. Returns the end reason if they end the stream or are invalid.
     pub(super) fn take_read(&mut self, data: &Bytes) -> Option<Ended> {
         let Some(numbering) = &mut self.numbering else {
             self.take_with_titles(data);
@@ -139,7 +141,8 @@ impl Pump {
         }
     }
 
-    /// The frames are the sender's own, so that all nodes cut alike. The parser only says what they are, and whether they are sound.
+    /// Passes a frame to the parser, only to identify the codec and to check that it is audio. The log keeps the
+    /// sender's frame boundaries, so that all nodes cut the stream identically.
     fn look_at(&mut self, cut: &Cut) {
         let Some(parser) = &mut self.parser else { return };
         if !parser.push(&cut.data).is_empty() {
@@ -148,3 +151,5 @@ impl Pump {
         let _is_sent_as_a_piece = parser.take_title();
     }
 }
+
+//~ Numbering>SenderState number>enable_numbering told>receiver take_read>push_bytes take_numbered>push_numbered look_at>inspect_frame count_to>progress_to

@@ -1,4 +1,4 @@
-//! A source's titles: from outside, from within its sound, and the one that it begins with.
+//! A source's titles: those set by request, those embedded in the audio, and the initial title.
 
 use autoradio_icy::response::title_of;
 use autoradio_media::{
@@ -11,7 +11,8 @@ use bytes::Bytes;
 use super::Pump;
 
 impl Pump {
-    /// For a source that may send a title after each so many bytes of sound.
+    /// Extracts an ICY metadata block after every `bytes` bytes of audio. `None` means that the stream has no such
+    /// blocks.
     pub fn with_metaint(self, bytes: Option<usize>) -> Self {
         Self { icy: bytes.map(IcyExtractor::new), ..self }
     }
@@ -38,7 +39,7 @@ impl Pump {
         self.enqueue([Piece::Title(title.clone())]);
     }
 
-    /// What takes the place of the log's title until the source says one, where that is somebody else's.
+    /// The title to show until this source sends one, if the log's current title belongs to another source.
     pub(super) fn first_title(&self) -> Option<Title> {
         let (shows, mount) = (self.claims.context().on_air.shows(), self.live.name());
         shows.claimed(mount, self.epoch, &self.origin);
@@ -46,3 +47,5 @@ impl Pump {
         shows.first_title(mount, newest.epoch).filter(|title| title.text() != logged.text())
     }
 }
+
+//~ take_with_titles>push_with_titles said>embedded title#2>set_title

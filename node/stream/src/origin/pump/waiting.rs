@@ -1,4 +1,4 @@
-//! A source that is connected but not on air: how it gives way, and when it returns.
+//! A source that is connected but not on air: how it is displaced, and when it returns.
 
 use std::time::Duration;
 
@@ -13,25 +13,25 @@ use crate::{
     origin::{Urgency, Writer, seize},
 };
 
-/// A source that has given way leaves this much time for its successor's claim.
+/// A displaced source waits this long before it tries to return, so that its successor can make its claim.
 const GIVE_WAY_FOR: Duration = Duration::from_secs(1);
 /// The time between two attempts to return.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// A waiting source covers for a stalled one this long before the fallback would.
+/// A waiting source replaces a stalled source this much earlier than the fallback would.
 const BEFORE_FALLBACK: Duration = Duration::from_millis(400);
-/// The same if the holder may be dead, because asking it takes time.
+/// [`BEFORE_FALLBACK`] if the holder's node may be dead. It is longer because querying that node takes time.
 const BEFORE_FALLBACK_IF_SUSPECT: Duration = Duration::from_millis(1_200);
-/// A source counts as sending while its mount's deficit is below this and the length of a frame.
+/// A source counts as sending while its mount's deficit is below this time plus the length of a frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
 impl Pump {
-    /// Marks a source that starts while another programme plays for it, or has a higher priority.
+    /// Marks a source that starts off the air, because another programme covers for it or has a higher priority.
     pub fn covered(mut self) -> Self {
         self.regulator.cover();
         self
     }
 
-    /// Leaves the mount to another programme, and keeps the connection.
+    /// Takes the source off the air in favour of another programme, and keeps its connection.
     pub(super) fn give_way(&mut self, why: &str) {
         self.seat.aside = CancellationToken::new();
         if self.writer.take().is_some() {
@@ -41,7 +41,7 @@ impl Pump {
         (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + GIVE_WAY_FOR);
     }
 
-    /// Reacts to a claim with a higher epoch. Returns how the source ends, if it does.
+    /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
     pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<Ended> {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
         let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
@@ -62,7 +62,8 @@ impl Pump {
         None
     }
 
-    /// Whether this is a relay that waits for anything but a fallback. It can fetch its station again at any time.
+    /// Whether this is a relay that waits behind a source other than a fallback. Such a relay can disconnect and
+    /// reconnect later.
     pub(super) fn is_needless_relay(&self, catalog: &Catalog) -> bool {
         let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
         let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
@@ -113,7 +114,7 @@ impl Pump {
         if let Some(title) = &self.title {
             writer.title(title);
         }
-        // It is newer than the titles in the queue.
+        // The stored title is newer than the titles in the queue.
         self.enqueue(kept.map(Piece::Title));
         let what = if self.origin.is_relay() { "fetched from another station" } else { "the waiting source is on air" };
         tracing::info!(mount = %self.live.name(), epoch = self.epoch, "{what}");
@@ -121,3 +122,5 @@ impl Pump {
         (self.writer, self.waiting, self.has_played) = (Some(writer), None, false);
     }
 }
+
+//~ GIVE_WAY_FOR>DISPLACED_DELAY give_way>step_aside kept>stored_title
