@@ -255,7 +255,7 @@ fn an_operator_gives_the_mount_to_who_comes_and_to_who_waits() {
     };
     on_air(None);
     let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "source"]);
-    cluster.wait_log(1, "the mount was claimed anew");
+    cluster.wait_log(1, "the mount was claimed again");
     assert!(cluster.radioctl(2, &["source", "takeover", "/live.mp3", "ben"]).2.contains("may not send"));
     let _said = cluster.radioctl_well(2, &["source", "takeover", "/live.mp3", "anna"]);
     let _show = Tone::start(&cluster.testbed, Encoding::Mp3, &anna, Host::Node(2), DJ);
