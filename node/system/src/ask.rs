@@ -1,4 +1,4 @@
-//! What an administrator asks a cluster, by radioctl and etcdctl.
+//! Runs radioctl and etcdctl against a test cluster.
 
 use std::{path::PathBuf, process::Output};
 
@@ -6,25 +6,25 @@ use serde_json::Value;
 
 use crate::{cluster::Cluster, testbed::Host};
 
-/// What `create-mount` printed.
+/// A source login, as printed by `create-mount`.
 #[derive(Clone, Debug)]
 pub struct Credentials {
-    /// The mount.
+    /// The mount's path.
     pub mount: String,
-    /// The source's name.
+    /// The source's user name.
     pub username: String,
     /// The source's password.
     pub password: String,
 }
 
-/// Exit code, standard output, standard error.
+/// Returns the exit code, standard output and standard error.
 pub(crate) fn told(output: &Output) -> (i32, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
 }
 
 impl Cluster {
-    /// Runs radioctl on node `n`; exit code, standard output, standard error.
+    /// Runs radioctl on node `n`. Returns the exit code, standard output and standard error.
     #[must_use]
     pub fn radioctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
         let (binary, socket) = (self.program(n, "radioctl"), self.socket(n).display().to_string());
@@ -32,7 +32,7 @@ impl Cluster {
         self.exec(n, &line)
     }
 
-    /// As [`Cluster::radioctl`]; standard output of what must go well.
+    /// Like [`Cluster::radioctl`], for a command that must succeed. Returns its standard output.
     #[must_use]
     pub fn radioctl_well(&self, n: usize, arguments: &[&str]) -> String {
         let (code, out, err) = self.radioctl(n, arguments);
@@ -40,7 +40,7 @@ impl Cluster {
         out
     }
 
-    /// As [`Cluster::radioctl`] with `-o json`; `Null` where it failed.
+    /// Like [`Cluster::radioctl`] with `-o json`. Returns `Null` if the command failed.
     #[must_use]
     pub fn json(&self, n: usize, arguments: &[&str]) -> Value {
         let (_, out, _) = self.radioctl(n, &[&["-o", "json"], arguments].concat());
@@ -53,7 +53,7 @@ impl Cluster {
         self.json(n, &["status"])
     }
 
-    /// What node `n` knows of the member with this name; `Null` where it is none.
+    /// The named member's entry in node `n`'s status, or `Null` if there is no such member.
     #[must_use]
     pub fn member(&self, n: usize, name: &str) -> Value {
         let status = self.status(n);
@@ -61,7 +61,7 @@ impl Cluster {
         nodes.clone().find(|node| node["name"] == name).cloned().unwrap_or(Value::Null)
     }
 
-    /// Runs etcdctl on the client host, against node `n`; exit code, standard output, standard error.
+    /// Runs etcdctl on the client host against node `n`. Returns the exit code, standard output and standard error.
     #[must_use]
     pub fn etcdctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
         let endpoint = format!("{}:2379", Host::Node(n).ip());
@@ -69,7 +69,7 @@ impl Cluster {
         told(&self.testbed.exec(Host::Client, &line))
     }
 
-    /// `radioctl token create` on node `n`, into a file.
+    /// Creates a join token on node `n` and writes it to a file.
     #[must_use]
     pub fn token_file(&self, n: usize, name: &str) -> PathBuf {
         let token = self.radioctl_well(n, &["token", "create"]);
@@ -95,3 +95,5 @@ impl Cluster {
         (!origin.is_empty()).then(|| origin.to_owned())
     }
 }
+
+//~ told>split_output radioctl_well>radioctl_ok

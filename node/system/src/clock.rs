@@ -1,4 +1,4 @@
-//! A node's clock, as it is seen by that node alone (libfaketime).
+//! A fake wall clock for one node, using libfaketime.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock that is right; why not, where Debian's `faketime` is missing.
+    /// Creates a clock without an offset. Fails if Debian's `faketime` is missing.
     pub(crate) fn new(file: PathBuf) -> Result<Self, String> {
         library().ok_or("libfaketime is missing: apt-get install faketime")?;
         let clock = Self { file };
@@ -17,12 +17,12 @@ impl Clock {
         Ok(clock)
     }
 
-    /// Sets it, as `faketime` has it: `+80d`, `-1h`, `+0`. The node sees that within a second.
+    /// Sets the offset in `faketime` syntax: `+80d`, `-1h`, `+0`. The node sees the change within a second.
     pub(crate) fn set(&self, offset: &str) {
         std::fs::write(&self.file, offset).expect("the clock's file can be written");
     }
 
-    /// What is put before the program that is to see it.
+    /// The command prefix that runs a program with this clock.
     pub(crate) fn words(&self) -> Vec<String> {
         let library = library().expect("it was there when the clock was made");
         vec![
@@ -30,7 +30,7 @@ impl Clock {
             format!("LD_PRELOAD={}", library.display()),
             format!("FAKETIME_TIMESTAMP_FILE={}", self.file.display()),
             "FAKETIME_CACHE_DURATION=1".into(),
-            // Nobody sets that one.
+            // The monotonic clock cannot be set on a real machine either.
             "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
         ]
     }
@@ -41,3 +41,5 @@ fn library() -> Option<PathBuf> {
     let path = Path::new("/usr/lib").join(triplet).join("faketime/libfaketimeMT.so.1");
     path.exists().then_some(path)
 }
+
+//~ words>command_prefix

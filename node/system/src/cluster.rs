@@ -16,7 +16,8 @@ use crate::{
 /// A cluster on a testbed.
 #[derive(Debug)]
 pub struct Cluster {
-    // Before the nodes end, since who writes to a frozen disk cannot; and these before the testbed goes down.
+    // Drop order matters: disks first, because a node that writes to a frozen disk cannot exit. Then nodes, then the
+    // testbed.
     disks: BTreeMap<usize, Disk>,
     nodes: Vec<Option<Job>>,
     clocks: BTreeMap<usize, Clock>,
@@ -29,7 +30,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `init` on host 1, `join host1` by tokens on the others, until every node votes.
+    /// Runs `init` on host 1 and `join` on the other hosts, and waits until the nodes are voters.
     #[must_use]
     pub fn up(hosts: usize) -> Self {
         Self::up_with(hosts, &["--icecast", "off"])
@@ -41,12 +42,12 @@ impl Cluster {
         let mut cluster = Self::idle(hosts, options);
         cluster.found();
         (2..=hosts).for_each(|n| cluster.join(n));
-        // Further nodes do not vote.
+        // A cluster has at most five voters.
         cluster.wait_voters(1, hosts.min(5));
         cluster
     }
 
-    /// Hosts on which nothing runs yet.
+    /// Creates the hosts without starting any node.
     #[must_use]
     pub fn idle(hosts: usize, options: &[&str]) -> Self {
         Self {
@@ -61,12 +62,12 @@ impl Cluster {
         }
     }
 
-    /// Puts words before whatever is run for node `n` on its host: a program that runs it, or `env` with variables.
+    /// Sets a prefix for every command run for node `n`, such as a wrapper program or `env` with variables.
     pub fn run_by(&mut self, n: usize, words: Vec<String>) {
         self.before[n - 1] = words;
     }
 
-    /// Has host `n` run the programs of this folder from now on; `None`: this version's.
+    /// Makes host `n` run the programs in `folder` from now on. `None` selects the current build.
     pub fn install(&mut self, n: usize, folder: Option<PathBuf>) {
         self.versions.remove(&n);
         self.versions.extend(folder.map(|folder| (n, folder)));
@@ -81,7 +82,7 @@ impl Cluster {
     /// Gives node `n`, which does not run yet, a disk that can be frozen.
     ///
     /// # Errors
-    /// Why this machine has none.
+    /// If this machine cannot mount a loop device.
     pub fn give_disk(&mut self, n: usize) -> Result<(), String> {
         let file = self.testbed.folder("disks").join(format!("disk{n}"));
         let disk = Disk::mount(&file, &self.data_dir(n))?;
@@ -92,7 +93,7 @@ impl Cluster {
     /// Gives node `n`, which does not run yet, a clock that can be set.
     ///
     /// # Errors
-    /// Why this machine has none.
+    /// If libfaketime is missing.
     pub fn give_clock(&mut self, n: usize) -> Result<(), String> {
         let clock = Clock::new(self.testbed.folder("clocks").join(format!("clock{n}")))?;
         self.before[n - 1].extend(clock.words());
@@ -100,22 +101,24 @@ impl Cluster {
         Ok(())
     }
 
-    /// Lets all writes to node `n`'s disk wait, where it was given one; until [`Cluster::thaw`] it cannot even be killed.
+    /// Blocks all writes to the disk from [`Cluster::give_disk`]. The node cannot even be killed until
+    /// [`Cluster::thaw`].
     pub fn freeze(&self, n: usize) {
         self.disks.get(&n).expect("the node was given a disk").freeze();
     }
 
-    /// Lets writes to node `n`'s disk go on.
+    /// Unblocks writes to node `n`'s disk.
     pub fn thaw(&self, n: usize) {
         self.disks.get(&n).expect("the node was given a disk").thaw();
     }
 
-    /// Sets node `n`'s clock, where it was given one: `+80d` is 80 days ahead, `+0` right.
+    /// Sets the offset of the clock from [`Cluster::give_clock`]: `+80d` is 80 days ahead, and `+0` is the real time.
     pub fn set_clock(&self, n: usize, offset: &str) {
         self.clocks.get(&n).expect("the node was given a clock").set(offset);
     }
 
-    /// Runs a program on node `n`'s host as the node itself is run; exit code, standard output, standard error.
+    /// Runs a program on node `n`'s host, with the node's command prefix. Returns the exit code, standard output and
+    /// standard error.
     #[must_use]
     pub fn exec(&self, n: usize, command: &[&str]) -> (i32, String, String) {
         let before: Vec<&str> = self.before[n - 1].iter().map(String::as_str).collect();
@@ -128,14 +131,14 @@ impl Cluster {
         self.wait_log(1, "created");
     }
 
-    /// `join host1` on host `n`, by a token.
+    /// Joins host `n` to host 1 with a new token.
     pub fn join(&mut self, n: usize) {
         let token = self.token_file(1, &format!("token{n}"));
         self.start(n, &["join", "host1", "--token-file", token.to_str().expect("a plain path")]);
         self.wait_log(n, "joined in");
     }
 
-    /// Waits until node `n` counts so many voters.
+    /// Waits until node `n` reports this number of voters.
     pub fn wait_voters(&self, n: usize, voters: usize) {
         wait_until(&format!("{voters} voters"), TIMEOUT, || {
             (self.status(n)["voters"].as_u64() == Some(voters as u64)).then_some(())
@@ -151,7 +154,7 @@ impl Cluster {
         line.extend(verb);
         line.extend(["--name", &name, "--data-dir", &data, "--admin-socket", &socket, "--peer-ip", &ip]);
         line.extend(["--public-ip", &ip, "--max-clients", "5000"]);
-        // The others, and later starts, have it from the cluster.
+        // Other nodes and later starts get the domain from the cluster.
         if verb == ["init"] {
             line.extend(["--domain", "radio.test"]);
         }
@@ -166,7 +169,7 @@ impl Cluster {
         line
     }
 
-    /// The first release does not have it.
+    /// The first release has no `--liquidsoap` option.
     fn has_liquidsoap_option(&self, n: usize) -> bool {
         self.versions.get(&n).is_none_or(|folder| {
             let help = self.exec(n, &[&folder.join("autoradio-node").display().to_string(), "run", "--help"]).1;
@@ -174,7 +177,7 @@ impl Cluster {
         })
     }
 
-    /// Starts node `n` with a verb; its log begins anew.
+    /// Starts node `n` with a subcommand and a new log file.
     pub fn start(&mut self, n: usize, verb: &[&str]) {
         self.start_wrapped(n, &[], verb, Stdio::null());
     }
@@ -207,12 +210,12 @@ impl Cluster {
         self.start_wrapped(n, &["bash", "-c", script, "bash"].map(str::to_owned), &["run"], stored.into());
     }
 
-    /// Starts a node that ended again with `run`.
+    /// Restarts a stopped node with `run`.
     pub fn restart(&mut self, n: usize) {
         self.start(n, &["run"]);
     }
 
-    /// `autoradio-node join host…` on host `n`, whose daemon runs and is part of no cluster; what it said.
+    /// Runs `autoradio-node join` on host `n`, whose daemon is running but belongs to no cluster. Returns the output.
     #[must_use]
     pub fn join_anew(&self, n: usize, at: usize) -> String {
         let (token, host) = (self.token_file(at, &format!("again{n}")), format!("host{at}"));
@@ -235,24 +238,24 @@ impl Cluster {
         self.testbed.folder(&format!("run{n}")).join("admin.sock")
     }
 
-    /// What a node wrote since it was started.
+    /// The node's log since its last start.
     #[must_use]
     pub fn log(&self, n: usize) -> String {
         self.testbed.log(&format!("node{n}.log"))
     }
 
-    /// Waits until a node wrote `text`.
+    /// Waits until the node's log contains `text`.
     pub fn wait_log(&self, n: usize, text: &str) {
         wait_until(&format!("{text:?} in node {n}'s log"), TIMEOUT, || self.log(n).contains(text).then_some(()));
     }
 
-    /// A running node's process.
+    /// The process id of a running node.
     #[must_use]
     pub fn pid(&self, n: usize) -> u32 {
         self.nodes[n - 1].as_ref().expect("the node runs").pid()
     }
 
-    /// Whether a node that was started runs still.
+    /// Whether the node is still running.
     pub fn runs(&mut self, n: usize) -> bool {
         self.nodes[n - 1].as_mut().is_some_and(Job::running)
     }
@@ -262,23 +265,23 @@ impl Cluster {
         self.nodes[n - 1].take().expect("the node runs").kill();
     }
 
-    /// Asks a node to end (`SIGTERM`), and waits; its exit code.
+    /// Sends `SIGTERM`, waits for the node to exit, and returns its exit code.
     pub fn terminate(&mut self, n: usize) -> i32 {
         self.nodes[n - 1].iter().for_each(|job| job.signal("-TERM"));
         self.wait_exit(n)
     }
 
-    /// Waits until a node has ended; its exit code.
+    /// Waits for the node to exit, and returns its exit code.
     pub fn wait_exit(&mut self, n: usize) -> i32 {
         self.nodes[n - 1].take().expect("the node runs").wait_exit(TIMEOUT)
     }
 
-    /// `SIGSTOP`: a node that runs stands still, and does not know it.
+    /// Pauses the node with `SIGSTOP`.
     pub fn pause(&self, n: usize) {
         self.nodes[n - 1].iter().for_each(|job| job.signal("-STOP"));
     }
 
-    /// `SIGCONT`.
+    /// Resumes the node with `SIGCONT`.
     pub fn resume(&self, n: usize) {
         self.nodes[n - 1].iter().for_each(|job| job.signal("-CONT"));
     }
@@ -289,3 +292,5 @@ impl Cluster {
         self.nodes.iter_mut().for_each(|node| *node = None);
     }
 }
+
+//~ join_anew>rejoin run_by>set_command_prefix found>init runs>is_running

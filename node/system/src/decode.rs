@@ -1,13 +1,13 @@
-//! What real decoders say of a recording.
+//! Checks recordings with real decoders.
 
 use std::{path::Path, process::Command};
 
 use serde_json::Value;
 
-/// Said of MP3 and AAC without a header that holds their length; not about the stream.
+/// A harmless warning about every MP3 or AAC stream that has no length header.
 const OF_EVERY_RAW_STREAM: &str = "Estimating duration from bitrate";
 
-/// What ffmpeg says at warning level when it decodes the file whole; empty is right.
+/// Decodes the file with ffmpeg and returns its warnings and errors. A clean file has none.
 ///
 /// # Panics
 /// When ffmpeg is missing.
@@ -23,7 +23,7 @@ pub fn decoder_complaints(path: &Path) -> String {
     said.lines().filter(|l| !l.contains(OF_EVERY_RAW_STREAM)).collect::<Vec<_>>().join("\n")
 }
 
-/// What mpv says at warning level when it plays the file to nowhere; empty is right.
+/// Plays the file with mpv and returns its warnings and errors. A clean file has none.
 ///
 /// # Panics
 /// When mpv is missing.
@@ -51,14 +51,14 @@ pub fn mpv_complaints(path: &Path) -> String {
         .join("\n")
 }
 
-/// A piece of audio in its container, as ffprobe takes it out.
+/// An audio packet, as reported by ffprobe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packet {
-    /// The hash of its bytes: a packet by name.
+    /// The hash of the packet's bytes, which identifies it.
     pub hash: String,
-    /// When it is played.
+    /// The presentation time.
     pub time_ms: i64,
-    /// How long it plays; 0 where the container does not say.
+    /// The duration, or 0 if the container does not state it.
     pub duration_ms: i64,
 }
 
@@ -88,3 +88,5 @@ pub fn packets(path: &Path) -> Vec<Packet> {
         })
         .collect()
 }
+
+//~ OF_EVERY_RAW_STREAM>HARMLESS_WARNING said>stderr_text

@@ -1,4 +1,4 @@
-//! A node's disk of its own, which can be frozen: what hangs is the system's call, as when a disk or a controller hangs.
+//! A disk for one node that can be frozen. System calls then block, as they do when a disk or controller hangs.
 
 use std::{
     fs::File,
@@ -8,7 +8,7 @@ use std::{
 
 use crate::undo::Undo;
 
-/// Room for a store and its snapshots; it takes what is written.
+/// Enough for a store and its snapshots. The file is sparse.
 const BYTES: u64 = 2 << 30;
 
 /// A file with a file system in it, mounted at a folder until dropped.
@@ -28,26 +28,26 @@ fn run(program: &str, arguments: &[&Path]) -> Result<(), String> {
 }
 
 impl Disk {
-    /// Makes one in a file, and mounts it at a folder; why not, where this machine has no loop devices.
+    /// Creates a file system in `file` and mounts it at `folder`. Fails if this machine has no loop devices.
     pub(crate) fn mount(file: &Path, folder: &Path) -> Result<Self, String> {
         File::create(file)
             .and_then(|file| file.set_len(BYTES))
             .map_err(|error| format!("{}: {error}", file.display()))?;
         run("mkfs.ext4", &["-q".as_ref(), "-E".as_ref(), "lazy_itable_init=1".as_ref(), file])?;
         run("mount", &["-o".as_ref(), "loop".as_ref(), file, folder])?;
-        // Who waits for a frozen disk cannot even be killed.
+        // Always unfreeze, because a process that waits for a frozen disk cannot be killed.
         let _unmount = Undo::by(r#"fsfreeze --unfreeze "$1"; umount --lazy "$1""#, &[folder.as_ref()]);
         Ok(Self { folder: folder.to_owned(), _unmount })
     }
 
-    /// From now on every write waits.
+    /// Blocks all further writes.
     pub(crate) fn freeze(&self) {
         run("fsfreeze", &["--freeze".as_ref(), &self.folder]).expect("a mounted disk can be frozen");
     }
 
-    /// Writes go on. Nothing where it is not frozen.
+    /// Unblocks writes. Does nothing if the disk is not frozen.
     pub(crate) fn thaw(&self) {
-        // Fails where it is not frozen.
+        // The command fails if the disk is not frozen.
         let _is_frozen = run("fsfreeze", &["--unfreeze".as_ref(), &self.folder]);
     }
 }

@@ -23,7 +23,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// All of them.
+    /// Every encoding.
     pub const ALL: [Self; 5] = [Self::Mp3, Self::Aac, Self::Vorbis, Self::Opus, Self::WebM];
 
     /// The MIME type.
@@ -37,7 +37,7 @@ impl Encoding {
         }
     }
 
-    /// A file name's ending.
+    /// The file extension.
     #[must_use]
     pub fn ending(self) -> &'static str {
         match self {
@@ -49,7 +49,7 @@ impl Encoding {
         }
     }
 
-    /// What ffmpeg is told to make it. Nobody listens for beauty: where an encoder can take less pains over the same frames, it does.
+    /// ffmpeg's output options. They select the fastest encoder settings, because audio quality does not matter here.
     #[must_use]
     pub fn ffmpeg(self) -> &'static [&'static str] {
         match self {
@@ -98,7 +98,8 @@ impl Encoding {
         let status = std::process::Command::new("ffmpeg")
             .args(["-v", "error", "-y", "-f", "lavfi", "-i", &noise, "-ac", "2"])
             .args(self.ffmpeg())
-            // Not to a file of its own: a WebM whose length is known is no live stream.
+            // Write through a pipe. With a seekable file, ffmpeg would store the WebM's length, which a live stream
+            // lacks.
             .arg("pipe:1")
             .stdout(std::fs::File::create(&path).expect("the file can be made"))
             .status()
@@ -108,14 +109,14 @@ impl Encoding {
     }
 }
 
-/// ffmpeg in a loop: when its connection dies it is started again towards the next host, as stations do.
+/// ffmpeg in a reconnect loop, as stations run it. After a lost connection it restarts with the next host.
 #[derive(Debug)]
 pub struct FfmpegLoop {
     _job: Job,
 }
 
 impl FfmpegLoop {
-    /// Starts it on the client host.
+    /// Starts the loop on the client host.
     #[must_use]
     pub fn start(testbed: &Testbed, encoding: Encoding, credentials: &Credentials, hosts: &[Host]) -> Self {
         let urls: Vec<_> = hosts
@@ -137,15 +138,15 @@ impl FfmpegLoop {
     }
 }
 
-/// Our own encoder: sends a file's frames in real time and goes on with the next frame at the next host when a
-/// connection dies, so that the frames that arrive can be named one by one.
+/// An encoder that sends a file's frames in real time. After a lost connection it continues with the next frame at the
+/// next host, so a test can account for every frame.
 #[derive(Debug)]
 pub struct RawSource {
     _job: Job,
 }
 
 impl RawSource {
-    /// Starts it on the client host.
+    /// Starts the encoder on the client host.
     #[must_use]
     pub fn start(testbed: &Testbed, mime: &str, file: &Path, credentials: &Credentials, hosts: &[Host]) -> Self {
         let binary = program("raw-source");

@@ -7,10 +7,10 @@ use crate::{
     wait::wait_until,
 };
 
-/// A name with an address for each of three hosts, in their order.
+/// A host name that resolves to the three hosts, in order.
 const NAME: &str = "radio.test";
 
-/// ffmpeg, which notes each packet that it would decode.
+/// An ffmpeg process that logs the hash of each packet it receives.
 #[derive(Debug)]
 pub struct HlsListener {
     _job: Job,
@@ -18,7 +18,7 @@ pub struct HlsListener {
 }
 
 impl HlsListener {
-    /// Listens to a mount under the name of all hosts, from the oldest segment on.
+    /// Plays a mount through the hosts' shared name, starting at the oldest segment.
     #[must_use]
     pub fn start(testbed: &Testbed, mount: &str) -> Self {
         let name = format!("hls{}", mount.replace('/', "_"));
@@ -31,7 +31,7 @@ impl HlsListener {
         Self { _job: testbed.spawn(Host::Client, &format!("{name}.log"), &["sh", "-c", &line]), path }
     }
 
-    /// The packets so far by their hashes, as [`crate::Packet`] has them.
+    /// The hashes of the packets received so far, in the format of [`crate::Packet`].
     #[must_use]
     pub fn heard(&self) -> Vec<String> {
         let text = std::fs::read_to_string(&self.path).unwrap_or_default();
@@ -39,9 +39,11 @@ impl HlsListener {
         whole.filter_map(|line| Some(format!("MD5:{}", line.split(',').nth(5)?.trim()))).collect()
     }
 
-    /// Waits until it has had this packet.
+    /// Waits until the packet with this hash has been received.
     pub fn wait_for(&self, hash: &str, limit: Duration) {
         let has_it = || self.heard().iter().any(|heard| heard == hash).then_some(());
         wait_until(&format!("a packet in {}", self.path.display()), limit, has_it);
     }
 }
+
+//~ heard>received

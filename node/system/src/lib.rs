@@ -1,7 +1,8 @@
-//! The testbed seen from Rust: hosts in network namespaces, a cluster on them, encoders, listeners, decoders.
+//! Support for system tests: hosts in network namespaces, a cluster on them, encoders, listeners and decoders.
+//! Start with [`Testbed`] and [`Cluster`].
 //!
-//! Everything here drives the built programs and Debian's programs from outside, as their users do. A failed
-//! expectation panics with what was seen: this crate is for tests.
+//! Everything here drives the built programs and Debian's programs from outside, as their users do. This crate is only
+//! for tests, so a failed expectation panics.
 
 mod ask;
 mod clock;

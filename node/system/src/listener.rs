@@ -9,7 +9,7 @@ use crate::{
     whole::whole_frames_len,
 };
 
-/// A listener that writes what it gets to a file: curl, which neither reconnects nor changes a byte.
+/// A listener that saves its stream to a file. It uses curl, which neither reconnects nor alters the data.
 #[derive(Debug)]
 pub struct Recording {
     job: Job,
@@ -32,19 +32,19 @@ impl Recording {
         Self { job: testbed.spawn(Host::Client, &format!("listener-{name}.log"), &line), path }
     }
 
-    /// How much has come.
+    /// The number of bytes received.
     #[must_use]
     pub fn len(&self) -> u64 {
         std::fs::metadata(&self.path).map_or(0, |m| m.len())
     }
 
-    /// Whether nothing has come.
+    /// Whether nothing has been received.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Whether its connection stands.
+    /// Whether the listener is still connected.
     pub fn connected(&mut self) -> bool {
         self.job.running()
     }
@@ -54,7 +54,7 @@ impl Recording {
         Self::wait_more_of_each([self], more, limit);
     }
 
-    /// Waits for `more` further bytes in each, all counted from now.
+    /// Waits until each listener has received `more` bytes, counted from now.
     pub fn wait_more_of_each<'a>(listeners: impl IntoIterator<Item = &'a Self>, more: u64, limit: Duration) {
         let wants: Vec<_> = listeners.into_iter().map(|listener| (listener, listener.len() + more)).collect();
         for (listener, want) in wants {
@@ -63,10 +63,10 @@ impl Recording {
         }
     }
 
-    /// Ends it; the file with the whole frames that came, for decoders.
+    /// Disconnects, truncates the file to whole frames for decoders, and returns its path.
     ///
     /// # Panics
-    /// When something else than frames came.
+    /// If the recording contains anything but frames.
     #[must_use]
     pub fn finish(mut self, encoding: Encoding) -> PathBuf {
         self.job.terminate();

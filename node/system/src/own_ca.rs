@@ -1,4 +1,4 @@
-//! A CA of one's own, made with openssl as an administrator does.
+//! A private CA, created with openssl as an administrator would.
 
 use std::{
     fs,
@@ -18,7 +18,7 @@ fn openssl(arguments: &[&str]) {
 }
 
 impl OwnCa {
-    /// Makes one.
+    /// Creates a CA in `folder`.
     #[must_use]
     pub fn make(folder: &Path) -> Self {
         let ca = Self { folder: folder.to_owned() };
@@ -34,8 +34,8 @@ impl OwnCa {
         self.folder.join(name).display().to_string()
     }
 
-    /// Certifies a new key for a name and for what it is reached at, such as `DNS:host1,IP:10.77.0.1`: `NAME.pem` and
-    /// `NAME.key`, good for servers and clients.
+    /// Issues `NAME.pem` and `NAME.key`, valid for both servers and clients. `alt_names` lists the subject alternative
+    /// names, such as `DNS:host1,IP:10.77.0.1`.
     pub fn certify(&self, name: &str, reached_at: &str) {
         let [key, request, cert, extra] = ["key", "csr", "pem", "ext"].map(|end| self.path(&format!("{name}.{end}")));
         let subject = format!("/CN={name}");
@@ -48,17 +48,19 @@ impl OwnCa {
         openssl(&[&signed[..], &["-days", "9", "-extfile", &extra, "-out", &cert]].concat());
     }
 
-    /// Puts this CA's certificate, and a key pair, where autoradio looks for them by itself.
+    /// Installs the CA certificate and a key pair at autoradio's default paths below `etc`.
     pub fn install(&self, name: &str, etc: &Path) {
         let folder = etc.join("autoradio");
         fs::create_dir_all(&folder).expect("a folder in the own /etc");
         let pem = format!("{name}.pem");
         let key = format!("{name}.key");
         for (from, to) in [("ca.pem", "etcd_ca.pem"), (&pem, "etcd_client.pem"), (&key, "etcd_client.key")] {
-            // Beside it and renamed, as a tool that renews certificates does it.
+            // Replace the file atomically, as certificate renewal tools do.
             let beside = folder.join(format!("{to}.new"));
             fs::copy(self.folder.join(from), &beside).expect("a certificate is copied");
             fs::rename(&beside, folder.join(to)).expect("a certificate is put in place");
         }
     }
 }
+
+//~ reached_at>alt_names

@@ -1,6 +1,6 @@
-//! What the system says of a process that runs, and is told of it.
+//! Reads the resource usage of processes, and sets the test's priority.
 
-/// Its resident memory, in KiB.
+/// The resident memory of a process, in KiB.
 ///
 /// # Panics
 /// When there is no such process.
@@ -11,15 +11,18 @@ pub fn resident_kib(pid: u32) -> u64 {
     line.split_whitespace().nth(1).and_then(|number| number.parse().ok()).expect("proc(5)")
 }
 
-/// How many files it has open.
+/// The number of files that a process has open.
 #[must_use]
 pub fn open_files(pid: u32) -> usize {
     std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count)
 }
 
-/// Lets this thread, and all that it starts, go before the tests beside it: for tests whose nodes must keep their leader and leases.
+/// Raises the priority of this thread and its children above other tests. Use it if nodes must keep their leader and
+/// leases.
 pub fn go_first() {
     if let Err(error) = rustix::process::setpriority_process(None, -15) {
         println!("the test runs without a higher priority: {error}");
     }
 }
+
+//~ go_first>raise_priority

@@ -1,4 +1,4 @@
-//! `scripts/testbed` as a value: up when made, down when dropped or when the test is killed.
+//! Wraps `scripts/testbed`. The hosts are removed when the value is dropped or the test is killed.
 
 use std::{
     fs::File,
@@ -19,7 +19,7 @@ use crate::{undo::Undo, wait::wait_until};
 /// A host of the testbed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Host {
-    /// A node's host, from 1 on.
+    /// A node's host, numbered from 1.
     Node(usize),
     /// The host that encoders and players run on.
     Client,
@@ -102,7 +102,7 @@ impl Testbed {
         testbed
     }
 
-    /// The folder for one host's files, or for anything.
+    /// Returns a subfolder of the testbed's temporary folder, and creates it if needed.
     #[must_use]
     pub fn folder(&self, name: &str) -> PathBuf {
         let folder = self.folder.path().join(name);
@@ -128,7 +128,7 @@ impl Testbed {
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).expect("this runs as root");
     }
 
-    /// What `scripts/testbed exec` comes to. Tests ask nodes thousands of times: a shell each time would be much of their work.
+    /// Equivalent to `scripts/testbed exec`, without the cost of a shell. Tests run thousands of these commands.
     fn on(&self, host: Host, command: &[&str]) -> Command {
         let mut ip = Command::new("ip");
         ip.args(["netns", "exec", &self.namespace(host)]);
@@ -149,10 +149,10 @@ impl Testbed {
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// Runs the script; what it says where it fails.
+    /// Runs the script, which may fail.
     ///
     /// # Errors
-    /// Its standard error.
+    /// The script's standard error, if it fails.
     pub fn try_script(&self, arguments: &[&str]) -> Result<(), String> {
         let output = self.command(arguments).output().map_err(|error| error.to_string())?;
         let said = || String::from_utf8_lossy(&output.stderr).trim().to_owned();
@@ -177,7 +177,7 @@ impl Testbed {
         self.script(&["cubic"]);
     }
 
-    /// Runs a program on a host to its end.
+    /// Runs a program on a host and waits for it to exit.
     #[must_use]
     pub fn exec(&self, host: Host, command: &[&str]) -> Output {
         self.on(host, command).output().expect("ip runs")
@@ -191,14 +191,14 @@ impl Testbed {
 
     pub(crate) fn spawn_with_input(&self, host: Host, log: &str, command: &[&str], input: Stdio) -> Job {
         let path = self.folder("logs").join(log);
-        // What a program before it wrote is kept for who looks for a fault.
+        // Keep the previous log under a numbered name, for debugging.
         if let Some(older) = (1..).map(|n| path.with_extension(format!("{n}.log"))).find(|path| !path.exists()) {
             let _is_first = std::fs::rename(&path, older);
         }
         let log = File::create(path).expect("a log file");
         let mut line = self.on(host, command);
         line.stdin(input);
-        // A group of its own, so that the whole of it can be killed.
+        // Use a new process group, so that the program can be killed with its children.
         std::os::unix::process::CommandExt::process_group(&mut line, 0);
         let child = line.stdout(log.try_clone().expect("a second handle")).stderr(log).spawn().expect("ip runs");
         Job { child }
@@ -237,7 +237,7 @@ impl Drop for Testbed {
 }
 
 impl Job {
-    /// Whether it still runs.
+    /// Whether the program is still running.
     pub fn running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
@@ -247,28 +247,28 @@ impl Job {
         let _ = Command::new("kill").args([signal, "--", &group]).stderr(Stdio::null()).status();
     }
 
-    /// The process' id: of the program itself, which took the place of `ip netns exec`.
+    /// The program's process id. `ip netns exec` replaces itself with the program.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Waits until it has ended by itself; its exit code.
+    /// Waits for the program to exit, and returns its exit code.
     ///
     /// # Panics
-    /// When it has not ended within `limit`.
+    /// If it has not exited within `limit`.
     pub fn wait_exit(&mut self, limit: Duration) -> i32 {
         let ended = || self.child.try_wait().expect("a child can be waited for");
         wait_until("the program's end", limit, ended).0.code().unwrap_or(-1)
     }
 
-    /// Kills it at once, with its children (`kill -9`).
+    /// Kills the program and its children with `SIGKILL`.
     pub fn kill(&mut self) {
         self.signal("-KILL");
         let _ = self.child.wait();
     }
 
-    /// Asks it to end and waits.
+    /// Sends `SIGTERM` and waits for the program to exit.
     pub fn terminate(&mut self) {
         self.signal("-TERM");
         let _ = self.child.wait();

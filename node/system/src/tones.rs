@@ -1,4 +1,4 @@
-//! Tones as programmes: which one was heard when, and how long nothing was.
+//! Sources that send sine tones, and the detection of tones and silence in a recording.
 
 use std::{path::Path, process::Command, time::Duration};
 
@@ -8,11 +8,11 @@ use crate::{
     testbed::{Host, Job, Testbed},
 };
 
-/// Samples a second of what is looked at.
+/// The sample rate used for analysis.
 const RATE_HZ: usize = 8_000;
-/// A piece of so many samples is one tone: a tenth of a second.
+/// The samples in one analysis window of 100 ms.
 const PIECE: usize = RATE_HZ / 10;
-/// What is quieter than this (of 32,767) is silence.
+/// Amplitudes below this, out of 32,767, count as silence.
 const QUIET: u16 = 200;
 
 /// An encoder that sends one tone until it is dropped.
@@ -22,13 +22,14 @@ pub struct Tone {
 }
 
 impl Tone {
-    /// Starts it on the client host, towards one node.
+    /// Starts an encoder on the client host that sends to `host`.
     #[must_use]
     pub fn start(testbed: &Testbed, encoding: Encoding, credentials: &Credentials, host: Host, hz: u32) -> Self {
         Self::of(testbed, encoding, credentials, &host.ip(), &format!("sine=frequency={hz}:r=48000"))
     }
 
-    /// One that sends what a graph of ffmpeg's filters makes; `to` is what stands before the mount in its URL.
+    /// Starts an encoder that sends the output of the ffmpeg filter graph `source`. `to` is the part of the URL before
+    /// the mount.
     #[must_use]
     pub fn of(testbed: &Testbed, encoding: Encoding, credentials: &Credentials, to: &str, source: &str) -> Self {
         let Credentials { mount, username, password } = credentials;
@@ -39,23 +40,23 @@ impl Tone {
         Self { job: testbed.spawn(Host::Client, &format!("tone-{username}{}.log", mount.replace('/', "_")), &line) }
     }
 
-    /// Whether it still sends.
+    /// Whether the encoder is still running.
     pub fn sends(&mut self) -> bool {
         self.job.running()
     }
 
-    /// Has it stand still, with its connection open.
+    /// Pauses the encoder and leaves its connection open.
     pub fn stall(&self) {
         self.job.signal("-STOP");
     }
 
-    /// Ends it.
+    /// Stops the encoder.
     pub fn end(mut self) {
         self.job.terminate();
     }
 }
 
-/// What was heard for how long, in order: a tone in Hz, to the next hundred, or 0 for silence.
+/// The tones in a recording, in order, with their durations. Frequencies are rounded to 100 Hz, and 0 means silence.
 #[must_use]
 pub fn heard(recording: &Path) -> Vec<(u32, Duration)> {
     let output = Command::new("ffmpeg")
@@ -73,7 +74,7 @@ pub fn heard(recording: &Path) -> Vec<(u32, Duration)> {
             _ => heard.push((hz, length)),
         }
     }
-    // Where one becomes another, a piece has something of both.
+    // Drop very short tones: a window that spans a transition contains both frequencies.
     let mut clear: Vec<(u32, Duration)> = Vec::new();
     for (hz, time) in heard.into_iter().filter(|(hz, time)| *hz == 0 || *time > Duration::from_millis(200)) {
         match clear.last_mut() {
@@ -89,7 +90,7 @@ fn tone(piece: &[i16]) -> u32 {
         return 0;
     }
     let crossings = piece.windows(2).filter(|pair| (pair[0] < 0) != (pair[1] < 0)).count();
-    // Two for each wave; at least a hundred, so that it is not taken for silence.
+    // A period has two zero crossings. Return at least 100 Hz, because 0 means silence.
     let hz = crossings * RATE_HZ / PIECE / 2;
     u32::try_from((hz + 50) / 100 * 100).unwrap_or(u32::MAX).max(100)
 }
@@ -109,3 +110,5 @@ mod tests {
         assert_eq!(tone(&[3; PIECE]), 0);
     }
 }
+
+//~ PIECE>WINDOW piece>window heard#0>detect_tones heard#1>tones a_tone_is_told_from_another_and_from_silence>tones_and_silence_are_distinguished

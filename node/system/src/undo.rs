@@ -1,7 +1,8 @@
 //! Cleaning up after a test, however it ends.
 //!
-//! A test that runs into its time limit is killed, and drops nothing. Its nodes and encoders would go on, slow down the tests after it, and
-//! have those run into their limits too.
+//! A test that times out is killed without running destructors. Its nodes and encoders would keep running and make
+//! later
+//! tests time out too.
 
 use std::{
     ffi::OsStr,
@@ -16,14 +17,15 @@ pub(crate) struct Undo(Child);
 impl Undo {
     /// `arguments` are the script's `$1` and so on.
     pub(crate) fn by(script: &str, arguments: &[&OsStr]) -> Self {
-        // It waits for the end of its input, which only we hold; in a group of its own, since ours is killed as a whole.
+        // The shell waits until its input closes, which happens when this process dies. It needs its own process group,
+        // because ours is killed as a whole.
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("read -r _; {script}"), "undo"]).args(arguments).process_group(0);
-        // Whoever reads our output may be gone by then.
+        // Discard the output, because the test runner may have exited by then.
         Self(shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("sh runs"))
     }
 
-    /// Runs it now, where it has not run yet, and waits for its end.
+    /// Runs the script unless it has already run, and waits for it.
     pub(crate) fn run(&mut self) {
         if self.0.stdin.take().is_none() {
             return;

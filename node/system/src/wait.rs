@@ -1,17 +1,17 @@
-//! Waiting without sleeping blindly.
+//! Polling with a timeout.
 
 use std::time::{Duration, Instant};
 
 /// How long a test waits for something that must happen. It only ends a test that hangs, so it is generous even for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The shortest and the longest pause between two looks.
+/// The shortest and the longest pause between two polls.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(250));
 
-/// Polls until `probe` gives something, at most `limit`; returns it with how long that took.
+/// Polls until `probe` returns a value. Returns that value and the time it took.
 ///
 /// # Panics
-/// When the limit is reached; `what` says what was waited for.
+/// After `limit`, with `what` in the message.
 pub fn wait_until<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Option<T>) -> (T, Duration) {
     let start = Instant::now();
     loop {
@@ -19,8 +19,10 @@ pub fn wait_until<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Opt
         if let Some(found) = probe() {
             return (found, start.elapsed());
         }
-        assert!(start.elapsed() < limit, "waited {limit:?} in vain for: {what}");
-        // Most probes start a program: on a slow machine they must not take the processor from what is waited for.
+        assert!(start.elapsed() < limit, "timed out after {limit:?} waiting for: {what}");
+        // Most probes start a program. Back off on a slow machine, so that they do not starve the node of CPU.
         std::thread::sleep((3 * looked.elapsed()).clamp(PAUSE.0, PAUSE.1));
     }
 }
+
+//~ looked>poll_start

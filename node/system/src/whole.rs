@@ -1,13 +1,14 @@
-//! Where a recording's last whole frame ends: its listener was ended in the middle of one, and decoders would complain.
+//! Finds the end of a recording's last whole frame. A listener stops in the middle of a frame, which decoders report as
+//! an error.
 //!
-//! Frames are walked here from their own headers, apart from the parsers that are tested.
+//! This module reads the frame headers itself, to be independent of the parsers under test.
 
 use crate::encoder::Encoding;
 
 /// The length of the whole frames at the start of `bytes`.
 ///
 /// # Panics
-/// When something between them is no frame.
+/// If there is other data between the frames.
 #[must_use]
 pub fn whole_frames_len(encoding: Encoding, bytes: &[u8]) -> usize {
     let length: fn(&[u8]) -> Option<usize> = match encoding {

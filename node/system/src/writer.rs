@@ -1,4 +1,4 @@
-//! Writes that never end: how long the cluster took none, and what it said it has.
+//! A continuous writer that reports write outages and acknowledged keys.
 
 use std::{
     collections::BTreeSet,
@@ -11,9 +11,9 @@ use crate::{
     wait::{TIMEOUT, wait_until},
 };
 
-/// A put so often.
+/// The interval between puts.
 const EVERY_MS: &str = "20";
-/// What is not acknowledged by then is given up; it may be written or not.
+/// The timeout of a put. A put that timed out may or may not have been applied.
 const LIMIT_MS: &str = "250";
 const LOG: &str = "steady-writer.log";
 
@@ -25,7 +25,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Starts it at these hosts' client ports, and waits until the first write is acknowledged.
+    /// Starts writing to these hosts, and waits until the first write is acknowledged.
     #[must_use]
     pub fn start(testbed: &Testbed, hosts: &[Host]) -> Self {
         let binary = program("steady-writer").display().to_string();
@@ -38,7 +38,7 @@ impl Writer {
         writer
     }
 
-    /// When each write was acknowledged, since 1970, and its key.
+    /// The Unix time and the key of each acknowledged write.
     fn answers(&self) -> Vec<(Duration, String)> {
         let text = std::fs::read_to_string(&self.log).unwrap_or_default();
         // The last line may be half written.
@@ -62,7 +62,7 @@ impl Writer {
         let since_1970 = |at: SystemTime| at.duration_since(UNIX_EPOCH).expect("after 1970");
         let (from, now) = (since_1970(since), since_1970(SystemTime::now()));
         let answered = self.answers().into_iter().map(|(at, _)| at);
-        // What was acknowledged last before `since` begins the first gap.
+        // The first gap starts at the last acknowledgement before `since`.
         let (before, after): (Vec<_>, Vec<_>) = answered.partition(|at| *at < from);
         let mut marks = vec![before.into_iter().max().unwrap_or(from)];
         marks.extend(after);
@@ -71,16 +71,18 @@ impl Writer {
         marks.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
     }
 
-    /// Waits until so many more writes are acknowledged.
+    /// Waits until `more` further writes are acknowledged.
     pub fn wait_more(&self, more: usize) {
         let want = self.acknowledged().len() + more;
         wait_until(&format!("{more} more writes"), TIMEOUT, || (self.acknowledged().len() >= want).then_some(()));
     }
 
-    /// Ends it; the keys of all writes that were acknowledged.
+    /// Stops the writer, and returns the keys of all acknowledged writes.
     #[must_use]
     pub fn finish(mut self) -> BTreeSet<String> {
         self.job.kill();
         self.acknowledged()
     }
 }
+
+//~ LIMIT_MS>TIMEOUT_MS

@@ -1,7 +1,7 @@
-//! The ordinary work of a program that uses etcd, by Rust's `etcd-client`, while a node is killed.
+//! A typical etcd workload using Rust's `etcd-client`, run while a node is killed.
 //!
-//! `foreign-client ENDPOINT…` prints `acknowledged N` for each write that was taken while it works through the kill, and
-//! `all is well` at the end; what is wrong ends it with a panic. `node/system/tests/system/clients.rs` runs it and kills.
+//! `foreign-client ENDPOINT…` prints `acknowledged N` for each acknowledged write, and `all is well` at the end. It
+//! panics on any failure. `node/system/tests/system/clients.rs` runs it and kills the node.
 
 use std::{
     collections::BTreeMap,
@@ -18,16 +18,16 @@ use etcd_client::{
 };
 use tokio::task::{LocalSet, spawn_local};
 
-/// Writes while the node is killed; the test kills after the first third.
+/// The number of writes. The test kills the node after the first third.
 const WRITES: usize = 300;
 
-/// How long anything may take, an election included.
+/// The timeout of each operation, long enough for an election.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// Before a refused call is tried again.
+/// The delay before a failed call is retried.
 const PAUSE: Duration = Duration::from_millis(50);
 
-// One thread: the calls that are repeated borrow the client, which tasks of several threads may not.
+// Single-threaded, because the retried closures borrow the client and their futures are not `Send`.
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     LocalSet::new().run_until(work()).await;
@@ -46,7 +46,7 @@ async fn work() {
     println!("all is well");
 }
 
-/// Tries until it is done: a call that fails while a leader is elected is repeated, as programs do.
+/// Retries a call until it succeeds, as real programs do during an election.
 async fn retry<T>(what: &str, mut call: impl AsyncFnMut() -> Result<T, Error>) -> T {
     let begun = Instant::now();
     loop {
@@ -58,7 +58,7 @@ async fn retry<T>(what: &str, mut call: impl AsyncFnMut() -> Result<T, Error>) -
     }
 }
 
-/// Each service once.
+/// Calls each service once.
 async fn everything_once(mut client: Client, when: &str) {
     let key = |name: &str| format!("once/{when}/{name}");
     retry("put", async || client.put(key("a"), "1", None).await).await;
@@ -103,7 +103,7 @@ async fn everything_once(mut client: Client, when: &str) {
     assert_eq!(gone.deleted(), 2);
 }
 
-/// Writes, counts under a lock, keeps a lease and watches, and says of every write when it was taken.
+/// Writes, counts under a lock, renews a lease and watches, all at once. Prints each acknowledged write.
 async fn through_the_kill(mut client: Client) {
     let over = Arc::new(AtomicBool::new(false));
     let watching = spawn_local(watch(client.clone(), over.clone()));
@@ -126,7 +126,7 @@ async fn through_the_kill(mut client: Client) {
     }
     let count = retry("get", async || client.get("count", None).await).await;
     assert_eq!(count.kvs()[0].value(), (2 * COUNTS).to_string().as_bytes(), "one at a time held the lock");
-    // Longer than its time to live, so that it was kept by who leads now.
+    // Wait longer than the TTL, to show that the new leader renews the lease.
     tokio::time::sleep(Duration::from_secs(11)).await;
     let kept = retry("get", async || client.get("kept", None).await).await;
     assert_eq!(kept.kvs().len(), 1, "the lease was kept alive");
@@ -145,7 +145,7 @@ async fn through_the_kill(mut client: Client) {
     }
 }
 
-/// What is seen of `work/`, until its end is; a stream that breaks off is taken up where it was.
+/// Collects the events below `work/` up to `work/end`. A broken stream is resumed from the last revision.
 async fn watch(mut client: Client, over: Arc<AtomicBool>) -> Vec<(i64, String)> {
     let (mut seen, mut next) = (Vec::new(), 1);
     loop {
@@ -185,10 +185,10 @@ async fn keep_alive(mut client: Client, lease: i64, over: Arc<AtomicBool>) {
     }
 }
 
-/// How often each of those that share the lock counts.
+/// How often each client increments the shared counter.
 const COUNTS: usize = 20;
 
-/// Reads and writes back under a lock: two that hold it at a time would lose a count.
+/// Increments a counter by read and write under a lock. Two simultaneous holders would lose an increment.
 async fn count_under_a_lock(mut client: Client) {
     for _ in 0..COUNTS {
         let lease = retry("lease grant", async || client.lease_grant(60, None).await).await.id();
@@ -207,3 +207,5 @@ async fn count_under_a_lock(mut client: Client) {
         tokio::time::sleep(PAUSE).await;
     }
 }
+
+//~ LIMIT>TIMEOUT

@@ -76,7 +76,7 @@ fn connect(host: &str, mime: &str, mount: &str, login: &str) -> std::io::Result<
         base64(login.as_bytes())
     )?;
     let (mut answer, mut byte) = (Vec::new(), [0u8; 1]);
-    // The interim answer, then the final one.
+    // Read the `100 Continue` response and then the final one.
     while !answer.ends_with(b"200 OK\r\n\r\n") {
         if stream.read(&mut byte)? == 0 || answer.len() > 2_000 {
             return Err(std::io::Error::other(String::from_utf8_lossy(&answer).into_owned()));
@@ -98,3 +98,5 @@ fn base64(bytes: &[u8]) -> String {
     }
     text
 }
+
+//~ LIMIT>TIMEOUT

@@ -1,7 +1,8 @@
-//! Writes all the time: `steady-writer EVERY_MS LIMIT_MS ENDPOINT…` puts a key of its own every EVERY_MS, at one endpoint
-//! after the other, and waits for no answer before the next: so the time between two acknowledgements is the cluster's, and
-//! not that of a client that waits for a dead node. Prints `ok TIME KEY` when one is acknowledged within LIMIT_MS, and
-//! `no TIME KEY WHY` when not; TIME is that of day in microseconds. Runs until it is killed.
+//! Writes continuously, to measure outages.
+//!
+//! `steady-writer EVERY_MS LIMIT_MS ENDPOINT…` puts a new key every EVERY_MS, rotating through the endpoints, until it
+//! is killed. It does not wait for responses, so a dead node does not delay later writes. It prints `ok TIME KEY` for a
+//! write that is acknowledged within LIMIT_MS, and `no TIME KEY WHY` otherwise. TIME is Unix time in microseconds.
 
 use std::{
     io::{self, Write as _},
@@ -16,7 +17,7 @@ use tokio::{
 };
 use tonic::transport::{Channel, Endpoint};
 
-/// How the keys begin.
+/// The prefix of all keys.
 const KEYS: &str = "steady/";
 
 #[tokio::main]
@@ -40,10 +41,10 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// Until nobody reads what it prints.
+/// Writes until standard output is closed.
 async fn write_on(every: Duration, limit: Duration, endpoints: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     let channels = endpoints.iter().map(|url| connect(url, limit)).collect::<Result<Vec<_>, _>>()?;
-    // The time of day is read once: it may be set meanwhile.
+    // Read the wall clock only once, because it may be changed during the run.
     let (begun, begun_at) = (Instant::now(), SystemTime::now().duration_since(UNIX_EPOCH)?);
     let mut clock = interval(every);
     clock.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -81,3 +82,5 @@ async fn put(channel: Channel, key: String, limit: Duration) -> Result<(), Strin
         Err(_) => Err(format!("no answer in {limit:?}")),
     }
 }
+
+//~ asking>in_flight

@@ -68,3 +68,5 @@ pub(super) fn listener(mount: &str, headers: &[&str]) -> Option<TcpStream> {
     let is_audio = response.media_type().starts_with("audio/") || response.media_type() == "application/ogg";
     (response.status == 200 && is_audio).then_some(response.stream)
 }
+
+//~ FRONT>HTTP_PORT

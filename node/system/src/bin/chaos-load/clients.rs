@@ -22,26 +22,26 @@ use tonic::{Status, transport::Channel};
 
 use crate::{KEYS, record::Recorder};
 
-/// When a client gives up; what it asked for may be carried out or not.
+/// Request timeout. A request that timed out may or may not have been applied.
 const GIVE_UP: Duration = Duration::from_secs(3);
-/// Between two operations of a client, at most.
+/// The longest pause between two operations of a client.
 const THINK_MS_MAX: u64 = 40;
-/// Keys at a time, and how long: short histories are checked soon.
+/// Clients share this many keys and move to new ones every `KEYS_FOR_US`, because short histories are quick to check.
 const KEYS_AT_ONCE: u64 = 4;
 const KEYS_FOR_US: u64 = 3_000_000;
 const LAST: &str = "chaos/last";
-/// How often the cluster is probed; at most sixty probes wait at a time.
+/// The interval between probes. At most sixty probes are in flight.
 const PROBE_EVERY: Duration = Duration::from_millis(50);
-/// The number of the client that probes of the first endpoint count as; those of the next ones come below it.
+/// The client id of the first endpoint's probes. The ids for further endpoints count down from it.
 const PROBE: u32 = u32::MAX - 1;
 
-/// The endpoint that an operation probed, where it is a probe's.
+/// The index of the endpoint that `op` probed, or `None` if `op` is not a probe.
 pub(crate) fn probed(op: &Op, endpoints: usize) -> Option<usize> {
     let number = PROBE.checked_sub(op.client)? as usize;
     (number < endpoints).then_some(number)
 }
 
-/// The key whose event is the last one.
+/// Whether this is the key whose event ends every watch.
 pub(crate) fn is_last(key: &[u8]) -> bool {
     key == LAST.as_bytes()
 }
@@ -50,10 +50,10 @@ pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
     std::str::from_utf8(bytes).ok()?.parse().ok()
 }
 
-/// An answer: what it says, the store's revision, and the revision of what was seen.
+/// The action, its outcome, the store's revision, and the revision of the value that was read.
 type Told = (Action, Outcome, Option<Revision>, Option<Revision>);
 
-/// The store's revision now, from any endpoint that answers; the first event comes after it.
+/// The revision that the next event will have, according to the first endpoint that responds.
 pub(crate) async fn first_revision(channels: &[Channel]) -> Result<Revision, Status> {
     let mut failed = Status::unavailable("no endpoint");
     for channel in channels {
@@ -65,7 +65,7 @@ pub(crate) async fn first_revision(channels: &[Channel]) -> Result<Revision, Sta
     Err(failed)
 }
 
-/// One client, for a time: stays with an endpoint until that does not answer.
+/// Runs one client for `duration`.
 pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
     let (begun, mut random) = (Instant::now(), (number as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let mut turn = number;
@@ -83,7 +83,7 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
         };
         let asking = ask(channels[turn % channels.len()].clone(), &key, asked);
         let answer = timeout(GIVE_UP, asking).await.ok().and_then(Result::ok);
-        // Who reads may ask anybody; who was not answered asks another.
+        // Switch to the next endpoint after a read or a failed request.
         turn += usize::from(answer.is_none() || asked == Action::Read);
         let (action, outcome, revision, written_at) = answer.unwrap_or((asked, Outcome::Unknown, None, None));
         let ended_us = recorder.now_us();
@@ -94,8 +94,8 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
     }
 }
 
-/// Writes all the time, to every endpoint in turn, without waiting for the answers: so the time between two
-/// acknowledgements is the cluster's and not that of clients which wait for a dead node.
+/// Writes to each endpoint in turn without waiting for responses. A gap between acknowledgements therefore measures
+/// the cluster's outage, and not a client's wait for a dead node.
 pub(crate) async fn probe(channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
     let (begun, mut asking) = (Instant::now(), JoinSet::new());
     for turn in 0usize.. {
@@ -126,7 +126,7 @@ pub(crate) fn roll(random: &mut u64) -> u64 {
     *random
 }
 
-/// Puts the key that ends every watch; its revision.
+/// Writes the key that ends every watch, and returns the revision of that write.
 pub(crate) async fn put_the_last(channels: &[Channel], recorder: &Recorder) -> Revision {
     for turn in 0.. {
         let (called_us, asked) = (recorder.now_us(), Action::Write(Some(recorder.fresh())));
@@ -159,7 +159,7 @@ async fn ask(channel: Channel, key: &str, action: Action) -> Result<Told, Status
         Action::Write(None) => {
             let request = DeleteRangeRequest { key: name(), ..DeleteRangeRequest::default() };
             let reply = client.delete_range(request).await?.into_inner();
-            // Who deletes nothing has read that nothing is there.
+            // A delete that removed nothing counts as a read of a missing key.
             let told = if reply.deleted == 0 { (Action::Read, Outcome::Saw(None)) } else { (action, Outcome::Done) };
             Ok((told.0, told.1, revision(reply.header), None))
         }
@@ -206,3 +206,5 @@ fn swap(key: &Bytes, from: Option<Value>, to: Value) -> TxnRequest {
         failure: op(OpRequest::RequestRange(range)),
     }
 }
+
+//~ GIVE_UP>REQUEST_TIMEOUT Told>Observation told>observed ask>execute asking>pending asked>requested roll>next_random put_the_last>put_end_marker

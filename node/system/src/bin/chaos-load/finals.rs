@@ -1,4 +1,4 @@
-//! What each member holds in the end.
+//! Reads each member's final state.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::{KEYS, clients::value};
 
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// All members at one revision; waits until each has come so far.
+/// Reads every member's state at `revision`, waiting for each member to reach it.
 pub(crate) async fn of_all(endpoints: &[String], channels: &[Channel], revision: Revision) -> Vec<FinalState> {
     let mut finals = Vec::new();
     for (endpoint, channel) in endpoints.iter().zip(channels) {
@@ -27,7 +27,7 @@ pub(crate) async fn of_all(endpoints: &[String], channels: &[Channel], revision:
     finals
 }
 
-/// From the member itself: no other is asked.
+/// Reads the member's local state, without involving the leader.
 async fn of_one(endpoint: &str, channel: &Channel, revision: Revision) -> Result<FinalState, Status> {
     let mut end = KEYS.as_bytes().to_vec();
     if let Some(byte) = end.last_mut() {
@@ -48,3 +48,5 @@ async fn of_one(endpoint: &str, channel: &Channel, revision: Revision) -> Result
     let keys = found.kvs.iter().filter_map(pair).collect();
     Ok(FinalState { member: endpoint.to_owned(), revision, hash: hash.hash, keys })
 }
+
+//~ AGAIN>RETRY_DELAY of_all>read_all of_one>read_member

@@ -1,4 +1,4 @@
-//! Clients that take locks on short leases, and note until when they could be sure of them.
+//! Clients that take locks on short leases, and record the period in which they certainly held each lock.
 
 use std::time::Duration;
 
@@ -13,23 +13,23 @@ use tonic::{Status, transport::Channel};
 
 use crate::{clients::roll, record::Recorder};
 
-/// Locks, and clients that want each.
+/// The number of locks. `CLIENTS_PER_LOCK` clients compete for each.
 const LOCKS: usize = 3;
 const WANTED_BY: usize = 3;
-/// How long a lease lasts, in seconds: as short as etcd's clients take it.
+/// The lease TTL in seconds: the shortest that etcd's clients use.
 const TTL_S: i64 = 3;
-/// How long a lock is kept at most.
+/// The longest time for which a client holds a lock.
 const KEPT_MS_MAX: u64 = 8_000;
-/// A leader that stood still answers late what it was asked before; some wait for that.
+/// Long enough to receive the late responses of a leader that was paused.
 const PATIENCE: Duration = Duration::from_secs(10);
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// All clients that want locks: their numbers.
+/// The numbers of all lock clients.
 pub(crate) fn numbers() -> std::ops::Range<usize> {
     0..LOCKS * WANTED_BY
 }
 
-/// One client, for a time: takes its lock again and again, each time by another node.
+/// Runs one client for `duration`. It takes its lock repeatedly, each time through a random node.
 pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
     let (begun, mut random) = (Instant::now(), (number as u64 + 1).wrapping_mul(0x2545_f491_4f6c_dd1d));
     let lock = format!("locks/{}", number % LOCKS);
@@ -39,7 +39,7 @@ pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Reco
         let mut holder = Holder { channels: &channels, turn, lease: 0, sure_until_us: 0, recorder: &recorder };
         match holder.hold(&lock, &mut random).await {
             Ok((from_us, until_us)) => recorder.hold(Hold { client, lock: lock.clone(), from_us, until_us }),
-            // It did not get it, or does not know: then it does not hold it.
+            // The attempt failed or its outcome is unknown, so no hold is recorded.
             Err(_) => sleep(AGAIN).await,
         }
     }
@@ -58,7 +58,8 @@ impl Holder<'_> {
         self.channels[self.turn % self.channels.len()].clone()
     }
 
-    /// Takes the lock, keeps it for a while, and gives it back or lets it go; from when until when it was surely its own.
+    /// Takes the lock, holds it for a while, then unlocks it or lets the lease expire. Returns the period in which the
+    /// lock was certainly held.
     async fn hold(&mut self, lock: &str, random: &mut u64) -> Result<(TimeUs, TimeUs), Status> {
         let asked_us = self.recorder.now_us();
         let grant = LeaseGrantRequest { ttl: TTL_S, id: 0 };
@@ -71,7 +72,7 @@ impl Holder<'_> {
         let key = match locked {
             Ok(reply) => reply.into_inner().key,
             Err(status) => {
-                // It may have it all the same: it must not stand in others' way for longer than it has to.
+                // The lock may have been granted anyway. Revoke the lease so that other clients need not wait for it.
                 let revoke = LeaseRevokeRequest { id: self.lease };
                 drop(within(AGAIN, LeaseClient::new(self.channel()).lease_revoke(revoke)).await);
                 return Err(status);
@@ -85,7 +86,7 @@ impl Holder<'_> {
             drop(within(AGAIN, LockClient::new(self.channel()).unlock(UnlockRequest { key })).await);
             return Ok((from_us, until_us));
         }
-        // It forgets to give it back: the lock is its own for as long as the lease lasts.
+        // Without an unlock, the client holds the lock until the lease expires.
         Ok((from_us, self.sure_until_us))
     }
 
@@ -93,7 +94,7 @@ impl Holder<'_> {
         self.sure_until_us = self.sure_until_us.max(asked_us + ttl_s.unsigned_abs() * 1_000_000);
     }
 
-    /// Waits for some part of the lease's time, or a little longer, and asks for more; whether it lives.
+    /// Sleeps for up to slightly more than the TTL, then renews the lease. Returns whether the lease is still alive.
     async fn keep_alive(&mut self, random: &mut u64) -> bool {
         sleep(Duration::from_millis(200 + roll(random) % (TTL_S.unsigned_abs() * 1_100))).await;
         self.turn += usize::from(roll(random).is_multiple_of(4));
@@ -108,7 +109,7 @@ impl Holder<'_> {
             }
             // The lease is gone.
             Ok(_) => false,
-            // Another may answer, while there is time.
+            // Try another node while the lease is still valid.
             Err(_) => {
                 self.turn += 1;
                 self.recorder.now_us() < self.sure_until_us
@@ -120,3 +121,5 @@ impl Holder<'_> {
 async fn within<T>(limit: Duration, asking: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     timeout(limit, asking).await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")))
 }
+
+//~ WANTED_BY>CLIENTS_PER_LOCK KEPT_MS_MAX>HOLD_MS_MAX PATIENCE>REQUEST_TIMEOUT AGAIN>RETRY_DELAY told>extend_validity asked_us>requested_us sure_until_us>valid_until_us

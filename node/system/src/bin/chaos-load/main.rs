@@ -1,10 +1,12 @@
-//! Real clients of the etcd API under faults that somebody else makes; what they were told is recorded and checked.
+//! Runs etcd clients while another process injects faults, then checks the recorded history.
 //!
-//! `chaos-load SECONDS FAULTS ENDPOINT…`: reads, writes and swaps keys at all endpoints for so long, with a watcher at each,
-//! and takes locks on short leases; then waits until every watcher has come to the end, and checks linearizability,
-//! revisions, watches, locks, and that all members hold the same. Of each line `MILLISECONDS HOST WHAT` in the file FAULTS (time of day; the
-//! number of the endpoint whose host suffers, or 0) it says how long the longest outage of writes after it was, at any of the other
-//! endpoints, until a line says that all is well again. Exit code: 0 when all promises held, 1 when one did not.
+//! `chaos-load SECONDS FAULTS ENDPOINT…` reads, writes and swaps keys, takes locks on short leases, and runs a watcher
+//! at each endpoint. Once every watcher has caught up, it checks linearizability, revisions, watches, locks, and that
+//! all members have the same state. It exits with 0 if all checks pass, and with 1 otherwise.
+//!
+//! Each line of the file FAULTS is `MILLISECONDS HOST WHAT`: the Unix time, the number of the affected endpoint (or 0),
+//! and a description. For each fault, the program prints the longest write outage at any other endpoint, up to the next
+//! line that reports recovery.
 
 mod clients;
 mod finals;
@@ -20,15 +22,15 @@ use tonic::transport::{Channel, Endpoint};
 
 use record::Recorder;
 
-/// How the keys begin.
+/// The prefix of all keys.
 pub(crate) const KEYS: &str = "chaos/";
-/// Clients at each endpoint. They find other endpoints when theirs does not answer.
+/// Clients per endpoint. A client moves to another endpoint if its own does not respond.
 const CLIENTS_EACH: usize = 2;
-/// How long a cluster that was healed may take until every watcher has seen everything and all members are equal.
+/// How long a healed cluster may take until every watcher has caught up and all members are equal.
 const WHOLE_LIMIT: Duration = Duration::from_secs(60);
-/// Placements that the search for an order may make for a key.
+/// The most steps per key that the linearizability search may take.
 const STEPS_MAX: usize = 20_000_000;
-/// How long after a fault its outage is looked for, and what a line begins with that ends this.
+/// How long after a fault outages are attributed to it. A line that starts with `RECOVERED` ends this period early.
 const OUTAGE_WITHIN_US: TimeUs = 30_000_000;
 const WELL: &str = "well: ";
 
@@ -51,7 +53,7 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// A connection that notices when the other side is gone.
+/// Connects with keep-alives, so that a dead server is noticed.
 fn connect(url: &str) -> Channel {
     let endpoint = Endpoint::from_shared(url.to_owned()).expect("endpoints are URLs");
     endpoint
@@ -112,10 +114,10 @@ fn check(history: &[Op]) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// What clients lived through.
+/// Prints the number of operations and the outage after each fault.
 fn report(recorder: &Recorder, endpoints: usize, faults: &Path) {
     let history = recorder.history();
-    // Of each endpoint, what was asked there.
+    // The probes, grouped by endpoint.
     let probes: Vec<Vec<Op>> = (0..endpoints)
         .map(|endpoint| history.iter().filter(|op| clients::probed(op, endpoints) == Some(endpoint)).cloned().collect())
         .collect();
@@ -136,3 +138,5 @@ fn report(recorder: &Recorder, endpoints: usize, faults: &Path) {
         println!("outage {} ms after: {what}", longest / 1_000);
     }
 }
+
+//~ WHOLE_LIMIT>CONVERGENCE_TIMEOUT WELL>RECOVERED well>recovered whole>converged

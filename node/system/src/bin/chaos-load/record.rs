@@ -1,4 +1,4 @@
-//! What clients were told, by one clock.
+//! Records the operations of all clients against one clock.
 
 use std::{
     sync::{
@@ -12,7 +12,7 @@ use autoradio_check::{Hold, Op, TimeUs, Value};
 
 const UNPOISONED: &str = "nothing panics while it holds the history";
 
-/// All clients' history; clones are one.
+/// The history of all clients. Clones share the same history.
 #[derive(Clone)]
 pub(crate) struct Recorder {
     begun: Instant,
@@ -38,12 +38,12 @@ impl Recorder {
         u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// A time of day on the history's clock; `None` from before it.
+    /// Converts a Unix time to the history's clock. Returns `None` for a time before the start.
     pub(crate) fn since_start_us(&self, unix_ms: u64) -> Option<TimeUs> {
         Some(unix_ms.checked_sub(self.begun_unix_ms)? * 1_000)
     }
 
-    /// A value that nobody else writes.
+    /// Returns a unique value to write.
     pub(crate) fn fresh(&self) -> Value {
         self.values.fetch_add(1, Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! A watcher that takes up where it was whenever its stream ends.
+//! A watcher that resumes from its last revision whenever its stream ends.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
     clients::{is_last, value},
 };
 
-/// A stream that says nothing for so long is made anew: it may be at a node that knows nothing new.
+/// An idle stream is reopened after this time, because its node may be cut off from the leader.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 const AGAIN: Duration = Duration::from_millis(200);
 
@@ -31,7 +31,7 @@ pub(crate) async fn watch_to_the_end(watcher: String, channel: Channel, from: Re
     }
 }
 
-/// One stream; whether it came to the end.
+/// Reads one stream. Returns whether the last key's event arrived.
 async fn watch(channel: &Channel, watched: &mut Watched) -> Result<bool, Status> {
     let mut end = KEYS.as_bytes().to_vec();
     if let Some(byte) = end.last_mut() {
@@ -69,3 +69,5 @@ async fn watch(channel: &Channel, watched: &mut Watched) -> Result<bool, Status>
     }
     Ok(false)
 }
+
+//~ SILENCE_MAX>IDLE_TIMEOUT AGAIN>RETRY_DELAY

@@ -1,4 +1,4 @@
-//! Clients that ask as fast as they are answered.
+//! Closed-loop load: each client sends its next request when it has a response.
 
 use std::time::{Duration, Instant};
 
@@ -13,17 +13,17 @@ use tonic::{
 /// A client of one connection.
 pub(crate) type Client = KvClient<Channel>;
 
-/// Keys that are read and written.
+/// The number of keys that are read and written.
 const KEYS: u64 = 1_000;
 
-/// The value of each.
+/// The value of every key.
 pub(crate) static VALUE: [u8; 256] = [b'v'; 256];
 
-/// What a measure gave.
+/// The result of one measurement.
 pub(crate) struct Sample {
-    /// How long it took.
+    /// The duration of the measurement.
     pub(crate) elapsed: Duration,
-    /// Of each operation, in microseconds, sorted.
+    /// The latency of each operation in microseconds, sorted.
     pub(crate) latencies: Vec<u32>,
 }
 
@@ -38,13 +38,13 @@ impl Sample {
         self.latencies.len() as f64 / self.elapsed.as_secs_f64()
     }
 
-    /// The latency that so many hundredths of all do not exceed, in milliseconds.
+    /// The latency at the given percentile, in milliseconds.
     pub(crate) fn percentile_ms(&self, hundredths: usize) -> f64 {
         let place = (self.latencies.len() * hundredths / 100).min(self.latencies.len() - 1);
         f64::from(self.latencies[place]) / 1_000.0
     }
 
-    /// Microseconds of the servers' processor time for each operation.
+    /// The servers' CPU time per operation, in microseconds.
     pub(crate) fn processor_us(&self, taken: Duration) -> f64 {
         taken.as_secs_f64() * 1e6 / self.latencies.len() as f64
     }
@@ -59,12 +59,11 @@ pub(crate) fn micros(elapsed: Duration) -> u32 {
     u32::try_from(elapsed.as_micros()).unwrap_or(u32::MAX)
 }
 
-/// The key of a number.
 pub(crate) fn key(n: u64) -> Bytes {
     format!("bench/{:06}", n % KEYS).into()
 }
 
-/// So many connections to each endpoint, the endpoints by turns.
+/// Opens `each` connections to every endpoint, interleaved by endpoint.
 pub(crate) fn connect(endpoints: &[String], each: usize) -> Vec<Channel> {
     let to = |url: &String| Endpoint::from_shared(url.clone()).expect("a URL").tcp_nodelay(true).connect_lazy();
     (0..each).flat_map(|_| endpoints.iter().map(to)).collect()
@@ -83,7 +82,7 @@ pub(crate) async fn fill(channels: &[Channel]) {
     }
 }
 
-/// Lets `clients` carry out operations, each one after the other, for a time.
+/// Runs `clients` concurrent clients for `duration`. Each repeats `operation` sequentially.
 pub(crate) async fn hammer<F, R>(channels: &[Channel], clients: usize, duration: Duration, operation: F) -> Sample
 where
     F: Fn(Client, u64) -> R + Clone + Send + 'static,
@@ -96,11 +95,11 @@ where
             let (mut latencies, mut random) = (Vec::new(), number as u64 * 7_919 + 1);
             let mut turn = number;
             while begun.elapsed() < duration {
-                // xorshift: the same keys on both sides.
+                // xorshift with a fixed seed, so that both clusters get the same keys.
                 random ^= random << 13;
                 random ^= random >> 7;
                 random ^= random << 17;
-                // Many clients keep to their connections; one alone goes from member to member.
+                // A single client rotates through the members. Concurrent clients each keep one connection.
                 turn += usize::from(clients == 1);
                 let client = KvClient::new(channels[turn % channels.len()].clone());
                 let asked = Instant::now();
@@ -113,3 +112,5 @@ where
     let latencies = tasks.join_all().await.concat();
     Sample::new(begun.elapsed(), latencies)
 }
+
+//~ processor_us>cpu_us hundredths>percent

@@ -1,8 +1,9 @@
-//! The etcd face beside real etcd: three members of each on one disk, the same load on both by turns, in one run.
+//! Compares autoradio's etcd API with real etcd. Three members of each share one disk and get the same load in turn.
 //!
 //! `etcd-bench [--seconds N] [--rounds N] [--only MEASURE] [--side ours|etcd]`; `scripts/bench-etcd` builds and starts it.
-//! Prints the medians of all rounds as the table of docs/benchmarks.md. Both sides have the same clients, our own
-//! generated ones, which share the processors with the servers: what the servers alone took is told beside the rates.
+//! It prints the medians of all rounds as the table in docs/benchmarks.md. Both clusters get the same generated
+//! clients.
+//! The clients share the CPUs with the servers, so the table also shows the servers' own CPU time.
 
 mod load;
 mod members;
@@ -20,16 +21,16 @@ use members::{Members, Side};
 use options::{Asked, Options, USAGE};
 use report::Report;
 
-/// Clients that ask at the same time, each again as soon as it was answered.
+/// Concurrent clients. Each sends its next request as soon as it has a response.
 const CLIENTS: usize = 256;
 
-/// Connections that clients share, to each member.
+/// Connections per member, shared by the clients.
 const CONNECTIONS: usize = 11;
 
-/// The exit code for a command line that is wrong, as shells have it.
+/// The conventional exit code for a usage error.
 const WRONG_USE: u8 = 2;
 
-/// What is measured, in order.
+/// The measurements, in order.
 const MEASURES: [&str; 6] = ["sequential put", "put", "linearizable get", "serializable get", "watch", AMONG_OTHERS];
 const AMONG_OTHERS: &str = "one of 20,000 watches";
 
@@ -51,7 +52,7 @@ fn main() -> ExitCode {
 }
 
 async fn run(options: &Options) {
-    // Below the project's target folder: on a disk, as data folders are, and not in memory, as /tmp may be.
+    // The data must be on a real disk, and /tmp may be in memory.
     let folder = tempfile::tempdir_in("target").expect("a folder below target/");
     let mut clusters = Vec::new();
     for side in &options.sides {
@@ -106,3 +107,5 @@ async fn get(mut client: load::Client, n: u64, serializable: bool) -> Result<(),
     assert_eq!(found.count, 1, "every key was filled in");
     Ok(())
 }
+
+//~ WRONG_USE>EXIT_USAGE

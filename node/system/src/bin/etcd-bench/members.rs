@@ -11,21 +11,21 @@ use autoradio_system::program;
 
 use crate::load::{Client, connect};
 
-/// The first port; each side has a hundred of its own.
+/// The first port. Each cluster has a range of a hundred ports.
 const PORT: u16 = 25_000;
 
-/// How long members are given to find each other.
+/// How long the members may take to form a cluster.
 const START: Duration = Duration::from_secs(60);
 
-/// Ticks of `/proc/PID/stat` a second, on every Linux.
+/// Clock ticks per second in `/proc/PID/stat`. The value is the same on every Linux system.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// Whose cluster it is.
+/// The implementation under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Side {
-    /// autoradio's.
+    /// autoradio.
     Ours,
-    /// Real etcd's.
+    /// Real etcd.
     Etcd,
 }
 
@@ -43,7 +43,7 @@ impl Side {
     }
 }
 
-/// A cluster; its members end when it is dropped.
+/// A running cluster. Dropping it kills the members.
 pub(crate) struct Members {
     pub(crate) side: Side,
     pub(crate) endpoints: Vec<String>,
@@ -104,11 +104,12 @@ impl Members {
         }
     }
 
-    /// What the members' processes have taken of the processors so far.
+    /// The total CPU time that the members have used so far.
     pub(crate) fn processor_time(&self) -> Duration {
         let ticks = |child: &Child| {
             let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).expect("the member runs");
-            // The name, in parentheses, may hold blanks; user and system time are the 12th and 13th after it.
+            // The process name is in parentheses and may contain spaces. User and system time are the 12th and 13th
+            // fields after it.
             let rest = stat.rsplit(')').next().expect("there is a name").split_whitespace();
             rest.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>()
         };
@@ -124,3 +125,5 @@ impl Drop for Members {
         }
     }
 }
+
+//~ START>START_TIMEOUT processor_time>cpu_time

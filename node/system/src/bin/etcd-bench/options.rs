@@ -1,13 +1,12 @@
-//! What the command line asks for.
+//! Command-line options.
 
 use crate::{MEASURES, Side};
 
-/// How it is used.
 pub(crate) const USAGE: &str = "\
 Usage: etcd-bench [OPTIONS]
 
-Measures autoradio's etcd face beside real etcd, three members of each, in one run.
-Beside this program stands autoradio-node; etcd is found by PATH, or as ETCD says. Data lie below ./target.
+Compares autoradio's etcd API with real etcd, using three members of each.
+autoradio-node must be built. etcd is taken from $ETCD or PATH. Data is stored below ./target.
 
 Options:
   --seconds N       how long each measure takes (default 6)
@@ -18,30 +17,29 @@ Options:
   --side ours|etcd  one of both alone
   -h, --help        this text";
 
-/// What is to be measured.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Options {
-    /// How long each measure takes.
+    /// The duration of each measurement.
     pub(crate) seconds: u64,
-    /// How often each is measured.
+    /// How often each measurement is repeated.
     pub(crate) rounds: usize,
-    /// What a measure's name has to contain.
+    /// Selects the measurements whose name contains this text.
     pub(crate) only: String,
-    /// Whose clusters.
+    /// The clusters to measure.
     pub(crate) sides: Vec<Side>,
 }
 
-/// What the command line says.
+/// The parsed command line.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Asked {
-    /// Measure.
+    /// Run the benchmark.
     Run(Options),
-    /// Tell how it is used.
+    /// Print the usage text.
     Help,
 }
 
 impl Asked {
-    /// Reads the words after the program's name, or says what is wrong with them.
+    /// Parses the arguments that follow the program name.
     pub(crate) fn parse(words: impl IntoIterator<Item = String>) -> Result<Self, String> {
         let mut options = Options { seconds: 6, rounds: 3, only: String::new(), sides: vec![Side::Ours, Side::Etcd] };
         let mut words = words.into_iter();
@@ -63,14 +61,14 @@ impl Options {
     fn set(&mut self, word: &str, value: String) -> Result<(), String> {
         let count = || match value.parse() {
             Ok(count) if count > 0 => Ok(count),
-            _ => Err(format!("{word} {value}: a number from 1 on is needed")),
+            _ => Err(format!("{word} {value}: a number from 1 upwards is required")),
         };
         match word {
             "--seconds" => self.seconds = count()?,
             "--rounds" => self.rounds = usize::try_from(count()?).map_err(|error| format!("{word}: {error}"))?,
             "--side" => {
                 let side = [Side::Ours, Side::Etcd].into_iter().find(|side| side.name() == value);
-                self.sides = vec![side.ok_or_else(|| format!("--side {value}: ours and etcd there are"))?];
+                self.sides = vec![side.ok_or_else(|| format!("--side {value}: ours and etcd are the choices"))?];
             }
             _ if MEASURES.iter().any(|measure| measure.contains(&value)) => self.only = value,
             _ => return Err(format!("--only {value}: no measure has that name; there are {}", MEASURES.join(", "))),
@@ -113,3 +111,5 @@ mod tests {
         }
     }
 }
+
+//~ Asked>Invocation options_are_taken_and_help_is_told>options_and_help_are_parsed what_is_wrong_is_said>invalid_options_are_explained told>error

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
 use crate::{MEASURES, Side, load::Sample};
 
-/// What is told of a measure: its name, how it is shown, and whether more is better.
+/// The figures of a measurement: name, decimal places, and whether higher is better.
 const FIGURES: [(&str, usize, bool); 4] =
     [("a second", 0, true), ("p50, ms", 2, false), ("p99, ms", 2, false), ("servers' processor, us", 0, false)];
 
@@ -27,7 +27,7 @@ impl Report {
         Some(all[all.len() / 2])
     }
 
-    /// As in docs/benchmarks.md. The last column is how many times better ours is.
+    /// Formats the table for docs/benchmarks.md. The last column is the factor by which autoradio is better.
     pub(crate) fn table(&self) -> String {
         let mut table = String::from("| measure | figure | autoradio | etcd | better by |\n|---|---|---|---|---|\n");
         for measure in MEASURES {

@@ -1,4 +1,5 @@
-//! A thousand watchers of one key: how long after a put each of them hears of it; and one among 20,000 that watch others.
+//! Measures the delay from a put to its watch event: for 1,000 watchers of one key, and for one watcher among 20,000
+//! idle watches.
 
 use std::{
     sync::{
@@ -20,16 +21,16 @@ use crate::load::{Client, Sample, micros};
 /// Watchers, each with a stream of its own.
 pub(crate) const WATCHERS: usize = 1_000;
 
-/// Streams that watch keys which nobody changes, and watches on each: 20,000.
+/// Streams that watch keys which never change. With `WATCHES_EACH` this makes 20,000 watches.
 const OTHERS: usize = 2_000;
 const WATCHES_EACH: usize = 10;
 
-/// Between two puts: both servers are idle again by then.
+/// The pause between two puts, long enough for both servers to become idle.
 const PAUSE: Duration = Duration::from_millis(100);
 
 const KEY: &str = "bench-watched";
 
-/// Those who watch other keys, until they are dropped.
+/// Opens the idle watches. They last until the result is dropped.
 pub(crate) async fn others(channels: &[Channel]) -> Vec<Watcher> {
     let mut others = Vec::with_capacity(OTHERS);
     for number in 0..OTHERS {
@@ -39,7 +40,7 @@ pub(crate) async fn others(channels: &[Channel]) -> Vec<Watcher> {
     others
 }
 
-/// Puts for a time, and takes the latency of every delivery to so many watchers.
+/// Writes for `duration`, and measures the latency of every delivery to `receivers` watchers.
 pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: usize) -> Sample {
     let puts = usize::try_from(duration.as_millis() / PAUSE.as_millis()).expect("seconds, not years").max(1);
     let (begun, mut watchers) = (Instant::now(), JoinSet::new());
@@ -63,8 +64,8 @@ pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: u
 
 /// A watch that has been created.
 pub(crate) struct Watcher {
-    /// The stream's requests end when it is dropped. While they go on, it would live on at the server whatever becomes
-    /// of the answers, and be served in the next round, too.
+    /// Dropping this ends the request stream. Otherwise the server would keep the watch after the response stream is
+    /// dropped, and would still serve it in the next round.
     _requests: mpsc::Sender<WatchRequest>,
     answers: Streaming<WatchResponse>,
 }
@@ -86,7 +87,7 @@ impl Watcher {
         Self { _requests: requests, answers }
     }
 
-    /// The latency of each put, until all were heard of.
+    /// Receives the event of every put, and returns the latencies.
     async fn hear(mut self, started: Arc<Vec<AtomicU64>>, begun: Instant) -> Vec<u32> {
         let mut latencies = Vec::with_capacity(started.len());
         while latencies.len() < started.len() {
@@ -102,3 +103,5 @@ impl Watcher {
         latencies
     }
 }
+
+//~ hearing>receivers hear>receive_all

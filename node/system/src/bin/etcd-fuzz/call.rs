@@ -1,4 +1,4 @@
-//! A call of any method with any bytes.
+//! Calls any gRPC method with arbitrary bytes.
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -14,21 +14,20 @@ use tonic::{
     transport::Channel,
 };
 
-/// The services that are asked: etcd's.
+/// The protobuf packages of etcd's services.
 const PACKAGES: [&str; 3] = ["etcdserverpb", "v3lockpb", "v3electionpb"];
-/// How long an answer is waited for: locks and elections may never be answered.
+/// Calls need a timeout, because lock and election requests may never complete.
 const LIMIT: Duration = Duration::from_secs(4);
 
-/// A method of etcd's.
+/// A gRPC method of the etcd API.
 pub(crate) struct Method {
     pub(crate) path: String,
     pub(crate) input: MessageDescriptor,
-    /// Whether its clients go on sending.
+    /// Whether the method is client-streaming.
     pub(crate) streams: bool,
 }
 
 impl Method {
-    /// All that there are.
     pub(crate) fn all() -> Vec<Self> {
         let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the build made the descriptors");
         let services = pool.services().filter(|service| PACKAGES.contains(&service.package_name()));
@@ -42,20 +41,20 @@ impl Method {
     }
 }
 
-/// What is asked.
+/// A generated call.
 pub(crate) struct Call {
     pub(crate) method: String,
-    /// Most methods take one message; some get more all the same.
+    /// The request messages. A unary method sometimes gets the wrong number.
     pub(crate) messages: Vec<Bytes>,
-    /// How many answers are read, before the client goes away.
+    /// How many responses the client reads before it disconnects.
     pub(crate) reads: usize,
-    /// Whether the client may say more until it goes.
+    /// Whether the request stream stays open until the client disconnects.
     pub(crate) open: bool,
-    /// How long it stays when it has read so many.
+    /// How long the client stays connected after its last read.
     pub(crate) stays: Duration,
 }
 
-/// Bytes as they are.
+/// A codec that passes bytes through unchanged.
 #[derive(Clone, Copy, Debug, Default)]
 struct Raw;
 
@@ -93,7 +92,7 @@ impl Decoder for Raw {
     }
 }
 
-/// Makes a call; how it ended, `Ok` where the client went away before.
+/// Makes a call and returns its status code. The code is `Ok` if the client disconnected first.
 pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -> Code {
     let asked = async {
         let mut grpc = Grpc::new(channel).max_decoding_message_size(usize::MAX);
@@ -102,7 +101,7 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
         for message in &call.messages {
             said.try_send(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
         }
-        // Who watches goes on; others have said all.
+        // Dropping the sender ends the request stream, so only streaming calls keep it.
         let open = call.open.then_some(said);
         let mut request = Request::new(ReceiverStream::new(request));
         if let Some(token) = token.and_then(|token| AsciiMetadataValue::try_from(token).ok()) {
@@ -115,7 +114,7 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
                 break;
             }
         }
-        // Not read any further, though there may be more.
+        // Stay connected without reading further responses.
         tokio::time::sleep(call.stays).await;
         drop(open);
         Ok::<_, Status>(())
@@ -126,7 +125,7 @@ pub(crate) async fn make(channel: Channel, call: &Call, token: Option<String>) -
     }
 }
 
-/// How calls ended.
+/// Counts calls by method and status code.
 #[derive(Default)]
 pub(crate) struct Answered(BTreeMap<String, BTreeMap<String, usize>>);
 
@@ -146,3 +145,5 @@ impl fmt::Display for Answered {
         write!(f, "{all} requests")
     }
 }
+
+//~ LIMIT>CALL_TIMEOUT Answered>StatusCounts said>sender stays>linger

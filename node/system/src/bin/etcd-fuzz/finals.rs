@@ -1,4 +1,4 @@
-//! What each member holds when nobody asks any more.
+//! Compares the members' states after the clients have stopped.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::house::House;
 
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// Keys with all their history, users and roles.
+/// A member's state: the hash of its keys and their history, its users and its roles.
 #[derive(Debug, PartialEq, Eq)]
 struct Held {
     hash: u32,
@@ -22,7 +22,7 @@ struct Held {
     roles: Vec<String>,
 }
 
-/// Waits until all have come to the same entry, and compares them.
+/// Waits until all members have reached the same revision, and compares them.
 pub(crate) async fn equal(house: &House, endpoints: &[String]) -> Result<(), String> {
     let revision = loop {
         match last(house).await {
@@ -48,9 +48,9 @@ pub(crate) async fn equal(house: &House, endpoints: &[String]) -> Result<(), Str
     }
 }
 
-/// Nobody needs a login any more, and a last change; its revision.
+/// Disables auth and makes a final write. Returns the revision of that write.
 async fn last(house: &House) -> Result<i64, Status> {
-    // With tokens, where auth is enabled, and without alarms.
+    // This gets tokens if auth is enabled, and clears alarms.
     let _enabled_or_not = house.tidy(true).await;
     AuthClient::new(house.channels[0].clone()).auth_disable(house.as_root(AuthDisableRequest {})).await?;
     let put = PutRequest { key: "last".into(), ..PutRequest::default() };
@@ -58,7 +58,7 @@ async fn last(house: &House) -> Result<i64, Status> {
     answer.header.map(|header| header.revision).ok_or_else(|| Status::internal("an answer without a header"))
 }
 
-/// Of the member itself, once it has come so far.
+/// Reads the member's local state. Fails until the member has reached `revision`.
 async fn held(channel: &Channel, revision: i64) -> Result<Held, Status> {
     let hash = MaintenanceClient::new(channel.clone()).hash_kv(HashKvRequest { revision }).await?.into_inner().hash;
     let mut auth = AuthClient::new(channel.clone());
@@ -69,3 +69,5 @@ async fn held(channel: &Channel, revision: i64) -> Result<Held, Status> {
         roles: auth.role_list(AuthRoleListRequest {}).await?.into_inner().roles,
     })
 }
+
+//~ AGAIN>RETRY_DELAY Held>MemberState

@@ -1,4 +1,4 @@
-//! What the clients share: logins, a revision of late, and somebody who cleans up, so that requests go on to be carried out.
+//! State that the clients share: logins and a recent revision. Periodic cleanup keeps the cluster accepting requests.
 
 use std::{
     sync::{
@@ -27,28 +27,28 @@ const USER: &str = "fuzz";
 
 /// How often the store is cleared, and auth enabled or disabled.
 const CLEAN_EVERY: Duration = Duration::from_secs(5);
-/// How often a node is asked whether it answers, and how long one answer is waited for.
+/// The interval between liveness probes of a node.
 const PROBE_EVERY: Duration = Duration::from_millis(200);
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
 
-/// Whose login a request has.
+/// The login that a request carries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Login {
     Nobody,
     User,
     Root,
-    /// A token that was never given out.
+    /// A token that was never issued.
     Stranger,
 }
 
 pub(crate) struct House {
     pub(crate) channels: Vec<Channel>,
     revision: AtomicI64,
-    /// Of the user and of root.
+    /// The tokens of the ordinary user and of root.
     tokens: Mutex<[Option<String>; 2]>,
 }
 
-/// That it is there already is as good.
+/// Treats "already exists" as success.
 fn there<T>(made: Result<T, Status>) -> Result<(), String> {
     match made {
         Err(status) if status.code() != Code::FailedPrecondition => Err(status.to_string()),
@@ -57,7 +57,7 @@ fn there<T>(made: Result<T, Status>) -> Result<(), String> {
 }
 
 impl House {
-    /// Makes the users, before auth is enabled.
+    /// Creates the users. Auth must still be disabled.
     pub(crate) async fn open(channels: Vec<Channel>) -> Result<Self, String> {
         let mut auth = AuthClient::new(channels[0].clone());
         for name in [ROOT, USER] {
@@ -92,7 +92,7 @@ impl House {
         }
     }
 
-    /// A request of root's.
+    /// Wraps a message in a request with root's token.
     pub(crate) fn as_root<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(token) = self.token(Login::Root).and_then(|token| token.parse().ok()) {
@@ -101,7 +101,7 @@ impl House {
         request
     }
 
-    /// New tokens, where auth is enabled.
+    /// Gets new tokens if auth is enabled.
     async fn log_in(&self) {
         for (number, name) in [USER, ROOT].into_iter().enumerate() {
             let mut auth = AuthClient::new(self.channels[0].clone());
@@ -117,13 +117,13 @@ impl House {
             if Instant::now() >= end {
                 break;
             }
-            // What fails is tried again the next time: the clients may have more to do with it than the node.
+            // The clients' requests can make this fail. The next turn retries it.
             let _tidied = timeout(CLEAN_EVERY * 3, self.tidy(turn % 3 != 0)).await;
             sleep(CLEAN_EVERY).await;
         }
     }
 
-    /// Makes room; auth is disabled then, or enabled.
+    /// Deletes all keys, compacts, clears alarms, and then disables or enables auth.
     pub(crate) async fn tidy(&self, disable: bool) -> Result<(), Status> {
         self.log_in().await;
         self.disarm().await?;
@@ -132,7 +132,7 @@ impl House {
         let deleted = kv.delete_range(self.as_root(all)).await?.into_inner();
         let revision = deleted.header.map_or(0, |header| header.revision);
         self.saw(revision);
-        // Half of it stays, so that there is history.
+        // Keep the last 500 revisions, so that requests have some history to read.
         let compaction = CompactionRequest { revision: revision - 500, physical: false };
         let _compacted_already = kv.compact(self.as_root(compaction)).await;
         let mut auth = AuthClient::new(self.channels[0].clone());
@@ -155,7 +155,8 @@ impl House {
         Ok(())
     }
 
-    /// Asks one node again and again for a write; how long it answered nothing at most. That it refuses is an answer.
+    /// Writes to one node repeatedly, and returns the longest time without a response. A rejection counts as a
+    /// response.
     pub(crate) async fn probe(&self, number: usize, end: Instant) -> Duration {
         let (mut last, mut longest) = (Instant::now(), Duration::ZERO);
         while Instant::now() < end {
@@ -172,7 +173,7 @@ impl House {
                     false
                 }
             };
-            // Whose token has ended with auth, which others disable, too.
+            // Other clients also disable auth, which invalidates the token.
             if matches!(&answer, Ok(Err(status)) if matches!(status.code(), Code::Unauthenticated | Code::InvalidArgument))
             {
                 self.log_in().await;
@@ -186,3 +187,5 @@ impl House {
         longest
     }
 }
+
+//~ House>Harness there>ignore_existing PROBE_LIMIT>PROBE_TIMEOUT keep>clean_periodically tidy>clean_up Nobody>Anonymous Stranger>InvalidToken silent>unresponsive

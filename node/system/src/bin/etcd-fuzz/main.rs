@@ -1,8 +1,8 @@
 //! Random requests to the etcd API, of any method and any kind: valid, nearly valid, and nonsense, up to 1.5 MB each.
 //!
-//! `etcd-fuzz SEED SECONDS ENDPOINT…`: clients without a login, with one, and as root ask all endpoints for so long, while auth is
-//! enabled and disabled. It looks for a node that answers nothing for long, and for members that do not hold the same in the end.
-//! The same seed makes the same requests for each client, though not in the same order among them. Exit code: 0 when all was well.
+//! `etcd-fuzz SEED SECONDS ENDPOINT…` runs anonymous, ordinary and root clients against all endpoints, while auth is
+//! switched on and off. It fails if a node is unresponsive for too long, or if the members differ at the end.
+//! A seed determines each client's requests, but not how the clients interleave. The exit code is 0 on success.
 
 mod call;
 mod finals;
@@ -21,12 +21,12 @@ use make::Maker;
 use tokio::{task::JoinSet, time::Instant};
 use tonic::transport::Endpoint;
 
-/// Clients at each endpoint: without a login, as a user, as root, and who changes his mind, two of each.
+/// Clients per endpoint, two of each kind: anonymous, ordinary user, root, and a random login per request.
 const CLIENTS_EACH: usize = 8;
-/// How long a node may answer nothing, whatever it is asked: one that froze answers nothing to the end. On two cores that others
-/// use as well, fifteen seconds were seen of nodes that waited for the processor, as their clients did.
+/// How long a node may be unresponsive. A frozen node never recovers, so this can be generous: on two shared cores,
+/// healthy nodes and their clients have waited fifteen seconds for the CPU.
 const SILENT_MAX: Duration = Duration::from_secs(40);
-/// How long members may take to be equal when nobody asks any more.
+/// How long the members may take to converge after the clients have stopped.
 const WHOLE_LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::main]
@@ -82,7 +82,7 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
         probes.spawn(async move { (number, house.probe(number, end).await) });
     }
     let mut silent = probes.join_all().await;
-    // A client that panicked has found something in itself: it must not go unseen.
+    // Report a panic in a client: it is a bug in the fuzzer.
     while let Some(ended) = tasks.join_next().await {
         ended.map_err(|error| format!("a client broke off: {error}"))?;
     }
@@ -98,3 +98,5 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
         None => Ok(()),
     }
 }
+
+//~ SILENT_MAX>UNRESPONSIVE_MAX WHOLE_LIMIT>CONVERGENCE_TIMEOUT house>harness silent>outages whole>converged

@@ -1,4 +1,5 @@
-//! Random requests by the descriptors of the services: each field gets something of its kind, mostly what means something.
+//! Generates random requests from the service descriptors. Each field gets a value of its type, usually a plausible
+//! one.
 
 use std::{ops::Range, time::Duration};
 
@@ -11,19 +12,19 @@ use crate::{
     house::Login,
 };
 
-/// The largest request: etcd's bound and a little more, so that both sides of it are tried.
+/// Slightly above etcd's request size limit, so that sizes on both sides of the limit are tested.
 const REQUEST_BYTES_MAX: usize = 1_600_000;
-/// How deep messages are put into each other. The server refuses from 16 on.
+/// The deepest nesting of messages. The server rejects a depth of 16 or more.
 const DEPTH_MAX: usize = 20;
 /// Methods that are called less often than others.
 const SELDOM: [&str; 2] = ["/AuthEnable", "/AuthDisable"];
-/// Words that keys are made of, so that requests meet.
+/// The number of key names. It is small, so that requests touch the same keys.
 const KEYS: usize = 60;
 
 /// Makes the requests of one client.
 pub(crate) struct Maker {
     rng: Rng,
-    /// What may still be added to the request.
+    /// The bytes that may still be added to the current request.
     left: usize,
     revision: i64,
 }
@@ -41,7 +42,7 @@ impl Maker {
         all[self.rng.usize(..all.len())]
     }
 
-    /// Whose login the next request has: each client has its own kind, and one has any.
+    /// Picks the login for the next request. Three kinds of client have a fixed login, and the fourth picks at random.
     pub(crate) fn login(&mut self, kind: usize) -> Login {
         let any = self.rng.usize(..4);
         match if kind % 4 == 3 { any } else { kind % 4 } {
@@ -52,11 +53,11 @@ impl Maker {
         }
     }
 
-    /// The next request; `revision` is one of late.
+    /// Generates the next call. `revision` is a recent revision of the store.
     pub(crate) fn call(&mut self, methods: &[Method], revision: i64) -> Call {
         self.revision = revision;
         let mut method = &methods[self.rng.usize(..methods.len())];
-        // Auth that changes with every second request lets nothing else be carried out.
+        // If auth were toggled too often, hardly any other request would succeed.
         while SELDOM.iter().any(|name| method.path.ends_with(name)) && !self.one_in(30) {
             method = &methods[self.rng.usize(..methods.len())];
         }
@@ -77,7 +78,7 @@ impl Maker {
             return self.noise(length);
         }
         let bytes = self.message(of, 0).encode_to_vec();
-        // What was damaged must not name the cluster's own keys: the listener's mount is among them.
+        // Do not corrupt a request that names the cluster's own keys: it could hit the mount that the test listens to.
         let names_own = bytes.windows(OWN.len()).any(|word| word == OWN.as_bytes());
         if self.one_in(10) && !names_own { self.damaged(bytes) } else { bytes.into() }
     }
@@ -107,7 +108,7 @@ impl Maker {
     fn message(&mut self, of: &MessageDescriptor, depth: usize) -> DynamicMessage {
         let mut message = DynamicMessage::new(of.clone());
         self.left = self.left.saturating_sub(8);
-        // Of alternatives, one.
+        // Set only one field of each `oneof`.
         let mut fields: Vec<_> = of.fields().filter(|field| field.containing_oneof().is_none()).collect();
         for choice in of.oneofs() {
             let of_it: Vec<_> = choice.fields().collect();
@@ -136,7 +137,8 @@ impl Maker {
         Value::List(list)
     }
 
-    /// A range that begins with the cluster's own keys could end the stream that is listened to, as it should.
+    /// Removes ranges that start in the cluster's own keys, because they could legitimately end the stream that the
+    /// test listens to.
     fn spare_the_listener(message: &mut DynamicMessage) {
         let begins_there = message
             .get_field_by_name("key")
@@ -182,7 +184,7 @@ impl Maker {
             "lease" | "ID" | "id" | "watch_id" => of(0..20, &mut self.rng),
             "TTL" => of(0..30, &mut self.rng),
             "limit" => of(0..100, &mut self.rng),
-            // Most of those that may be read.
+            // A revision: usually the current one or a recent one that is still readable.
             _ if self.one_in(2) => 0,
             _ => (self.revision + of(-200..5, &mut self.rng)).max(0),
         }
@@ -204,7 +206,7 @@ impl Maker {
 
     fn bytes(&mut self, name: &str) -> Bytes {
         let length = match name {
-            // What is large is so by its values.
+            // Large requests get their size from their values.
             "value" if self.left > 10_000 => self.rng.usize(..self.left),
             "value" => self.rng.usize(..200),
             _ if self.one_in(100) => self.rng.usize(..self.left.clamp(1, 100_000)),
@@ -231,5 +233,7 @@ impl Maker {
     }
 }
 
-/// What the cluster's own keys begin with.
+/// The prefix of the cluster's own keys.
 const OWN: &str = "autoradio/";
+
+//~ Maker>Generator SELDOM>RARE_METHODS OWN>OWN_PREFIX

@@ -1,4 +1,5 @@
-//! Listeners by the thousand, in one thread. They look into their sockets and wait on none: no server's processor wakes a real one either.
+//! Thousands of listeners in one thread. They poll their sockets instead of blocking, because a server does not pay for
+//! waking a remote listener either.
 
 use std::{
     io::ErrorKind,
@@ -15,14 +16,15 @@ use crate::server::{MOUNT, Server};
 /// How often each listener reads.
 const READ_EVERY: Duration = Duration::from_millis(200);
 const PAUSE: Duration = Duration::from_millis(2);
-/// Who has no answer so long after the last has come is not served.
+/// A listener that has no response this long after the last one connected counts as lost.
 const ANSWER_LIMIT: Duration = Duration::from_secs(15);
-/// So many connect before those who wait are looked after.
+/// The most listeners that connect before pending connections are polled again.
 const COME_AT_ONCE: usize = 256;
 const AGENT: &str =
     "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36";
 
-/// An address of the network that `scripts/bench` makes local. Who connects to one comes from it, so that each is a household of its own.
+/// An address in the network that `scripts/bench` makes local. A connection to it also comes from it, so each listener
+/// is a separate client group.
 pub(crate) fn address(number: usize, port: u16) -> SocketAddr {
     let number = u32::try_from(number % 60_000).expect("it is small");
     (Ipv4Addr::from_bits(Ipv4Addr::new(11, 0, 0, 1).to_bits() + (number << 8)), port).into()
@@ -32,7 +34,7 @@ struct Listener {
     /// `None` once it was refused or dropped.
     socket: Option<Socket>,
     has_asked: bool,
-    /// When it was to connect, and later when bytes came last.
+    /// When the listener was due to connect. After the response, when it last received data.
     since: Instant,
     first_byte: Option<Duration>,
     silence: Duration,
@@ -48,7 +50,7 @@ impl Listener {
         Self { socket, has_asked: false, since: due, first_byte: None, silence: Duration::ZERO, bytes: 0 }
     }
 
-    /// Goes as far as it can towards its answer; whether it still waits.
+    /// Sends the request or reads the status line, without blocking. Returns whether the response is still pending.
     fn waits(&mut self, wants_titles: bool) -> bool {
         let Some(socket) = &self.socket else { return false };
         let mut line = [0; 12];
@@ -69,7 +71,7 @@ impl Listener {
         false
     }
 
-    /// Counts what has come; the kernel throws it away.
+    /// Counts the received bytes. The kernel discards them without copying.
     fn read(&mut self, room: &mut [MaybeUninit<u8>]) {
         let Some(socket) = self.socket.as_ref().filter(|_| self.first_byte.is_some()) else { return };
         self.silence = self.silence.max(self.since.elapsed());
@@ -81,21 +83,22 @@ impl Listener {
     }
 }
 
-/// What some listeners have lived through.
+/// Statistics of a group of listeners.
 pub(crate) struct Heard {
     /// Refused, never answered, or dropped.
     pub(crate) lost: usize,
-    /// From when they were to connect, so that this thread's own lateness counts: p50 and p99, in seconds.
+    /// The p50 and p99 time to the first byte, in seconds. It counts from when a listener was due to connect, so it
+    /// includes this thread's delay.
     pub(crate) first_byte_s: [f64; 2],
-    /// The longest that any had no byte.
+    /// The longest time that any listener received nothing.
     pub(crate) silence_s: f64,
     pub(crate) bytes: usize,
 }
 
-/// Listeners, until this is dropped.
+/// A set of listeners. Dropping it disconnects them.
 pub(crate) struct Crowd {
     listeners: Vec<Listener>,
-    /// Who reads next, and when the last ones did.
+    /// The index of the next listener to read, and the time of the last reads.
     turn: (usize, Instant),
     room: Box<[MaybeUninit<u8>]>,
 }
@@ -105,7 +108,8 @@ impl Crowd {
         Self { listeners: Vec::new(), turn: (0, Instant::now()), room: Box::new_uninit_slice(1 << 20) }
     }
 
-    /// So many more come, evenly within this time; every second one wants titles. Returns their numbers, once they have answers.
+    /// Adds `count` listeners, spread evenly over `within`. Every second one requests titles. Returns their indices
+    /// once they have responses.
     pub(crate) fn come(&mut self, server: &Server, count: usize, within: Duration) -> Range<usize> {
         let (began, all) = (Instant::now(), self.listeners.len()..self.listeners.len() + count);
         let due = |number: usize| began + within.mul_f64((number - all.start) as f64 / count as f64);
@@ -127,7 +131,7 @@ impl Crowd {
         all
     }
 
-    /// All listen for so long.
+    /// Lets all listeners read for `time`.
     pub(crate) fn listen(&mut self, time: Duration) {
         let end = Instant::now() + time;
         while Instant::now() < end {
@@ -145,7 +149,7 @@ impl Crowd {
         }
     }
 
-    /// Bytes and silences count from now on.
+    /// Resets the byte counts and the longest gaps.
     pub(crate) fn count_anew(&mut self) {
         self.listeners.iter_mut().for_each(|listener| (listener.bytes, listener.silence) = (0, Duration::ZERO));
     }
@@ -163,3 +167,5 @@ impl Crowd {
         }
     }
 }
+
+//~ ANSWER_LIMIT>RESPONSE_TIMEOUT COME_AT_ONCE>CONNECT_BATCH has_asked>request_sent is_under_way>is_connecting Heard>ListenerStats heard>stats come>add_listeners count_anew>reset_counters room>buffer

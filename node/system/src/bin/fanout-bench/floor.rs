@@ -1,4 +1,4 @@
-//! The least that a server can do: one `send` of a second's bytes to each listener, each second.
+//! A baseline server that does the minimum: one `send` per listener and second.
 
 use std::{
     io::Write,
@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Serves until it is ended.
+/// Serves until the process is killed.
 pub(crate) fn serve(port: u16) -> ! {
     let port = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).expect("the port is free");
     let (come, have_come) = mpsc::channel();
@@ -26,3 +26,5 @@ pub(crate) fn serve(port: u16) -> ! {
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
     }
 }
+
+//~ come>accepted_tx have_come>accepted_rx

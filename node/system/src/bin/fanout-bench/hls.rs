@@ -1,4 +1,4 @@
-//! What listeners of HLS cost, beside as many that keep their connection.
+//! Compares the cost of HLS listeners with that of as many progressive listeners.
 
 use std::{
     io::{Read, Write},
@@ -16,14 +16,14 @@ use crate::{
 };
 
 const LISTENERS: usize = 1_000;
-/// Each asks for the playlist so often, and then for its new segments.
+/// In each round, a listener fetches the playlist and then the new segments.
 const ROUND: Duration = Duration::from_secs(SEGMENT_S);
-/// Listeners do not wait for each other: each thread has 0.3 s for one.
+/// Enough threads that listeners do not delay each other: a thread has 0.3 s per listener.
 const THREADS: usize = 50;
 /// Rounds that are measured, with listeners and without.
 const ROUNDS: u32 = 3;
 
-/// Two nodes in the same seconds.
+/// Measures two nodes at the same time, one for each kind of listener.
 pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
     let nodes = [(); 2].map(|()| Running::node(&bench.builds[0], &bench.sound, true));
     let (servers, mut crowd) = (nodes.each_ref().map(|node| node.server), Crowd::new());
@@ -45,7 +45,8 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
     goals.at_most("a listener of HLS, of a progressive one", by_hls / connected, 2.0);
 }
 
-/// Each listener in his turn, while the crowd listens; `had` is each one's last segment. The bytes of sound that they got.
+/// Runs one round of all HLS listeners while `crowd` keeps reading. `last_segment` has one entry per listener. Returns
+/// the audio bytes received.
 fn round(server: &Server, had: &mut [Option<String>], crowd: &mut Crowd) -> usize {
     let began = Instant::now();
     let mut shares: Vec<Vec<_>> = (0..THREADS).map(|_| Vec::new()).collect();
@@ -76,3 +77,5 @@ fn get(server: &Server, listener: usize, path: &str) -> Vec<u8> {
     assert!(answer.starts_with(b"HTTP/1.0 200"), "{}", String::from_utf8_lossy(&answer));
     answer
 }
+
+//~ had>last_segment

@@ -1,4 +1,4 @@
-//! What listeners cost: beside Icecast's, where there are many, and where they come at once.
+//! Measures the cost of listeners: compared with Icecast, in large numbers, and when many connect at once.
 
 use std::{thread::sleep, time::Duration};
 
@@ -11,24 +11,25 @@ use crate::{
     server::{Running, Server, Used},
 };
 
-/// Until a log has a whole burst.
+/// The time until a mount log holds a full burst.
 const FILL: Duration = Duration::from_secs(6);
 const SETTLE: Duration = Duration::from_secs(2);
-/// Whole seconds, since all is done once a second.
+/// A whole number of seconds, because the node writes to listeners once per second.
 const WATCH: Duration = Duration::from_secs(8);
-/// Icecast's backlog is short.
+/// Connections are paced, because Icecast's listen backlog is short.
 const COME_EVERY: Duration = Duration::from_millis(2);
 /// As many as 20,000 descriptors allow.
 const MANY: usize = 19_000;
-/// With these comes what all share: the code that serves them, chunks, bursts. A listener's memory is counted from there on.
+/// Memory per listener is measured after this many have connected. The first ones also pay for shared code, chunks and
+/// bursts.
 const FIRST: usize = 4_000;
 const MANY_EVERY: Duration = Duration::from_micros(600);
-/// Who listens already, and who comes within a second.
+/// The number of listeners already connected, and the number that connect within one second.
 const CROWD: (usize, usize) = (3_000, 15_000);
-/// Chunks come once a second, and players have five in store.
+/// Chunks arrive once per second, and players buffer five of them.
 const SILENCE_S_MAX: f64 = 2.0;
 
-/// All servers in the same seconds, first without listeners and then with them.
+/// Measures all servers at the same time, first without listeners and then with them.
 pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
     let mut running: Vec<_> = bench.builds.iter().map(|build| Running::node(build, &bench.sound, true)).collect();
     running.push(Running::floor());
@@ -72,7 +73,7 @@ pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
     goals.at_most("a listener's processor time, of Icecast's", cost(0) / cost(icecast), 0.13);
 }
 
-/// As many as there are descriptors for.
+/// Measures as many listeners as the descriptor limit allows.
 pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
     table(
         &format!("{MANY} listeners"),
@@ -115,7 +116,7 @@ pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
     }
 }
 
-/// As after another node's death.
+/// Measures a surge of new listeners, as after the failure of another node.
 pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
     table(
         &format!("{} come within a second, while {} listen", CROWD.1, CROWD.0),
@@ -140,3 +141,5 @@ pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
         }
     }
 }
+
+//~ COME_EVERY>CONNECT_EVERY heard>stats

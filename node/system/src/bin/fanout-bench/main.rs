@@ -1,6 +1,8 @@
-//! What a listener and a short answer cost, beside Icecast, nginx and an earlier build: `scripts/bench` runs it in a network of its own.
+//! Measures the cost of listeners and short responses, compared with Icecast, nginx and an earlier build.
+//! `scripts/bench` runs it in its own network namespace.
 //!
-//! `fanout-bench [--against FOLDER] [--only PART] [--listeners N] [--seconds N]`. The sender pays for loopback's receiving too, all alike.
+//! `fanout-bench [--against FOLDER] [--only PART] [--listeners N] [--seconds N]`. On loopback, every server's CPU time
+//! includes the receive path.
 
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
@@ -18,22 +20,22 @@ use autoradio_system::{Encoding, program};
 
 use crate::{goals::Goals, server::Build};
 
-/// Longer than any node runs here, beside the measured time.
+/// Audio needed in addition to the measured time. No node runs longer than that.
 const SOUND_S: u32 = 150;
 const USAGE: &str =
     "usage: fanout-bench [--against FOLDER] [--only cost|many|crowd|short|hls] [--listeners N] [--seconds N]";
 
 type Part = fn(&Bench, &mut Goals);
 
-/// What all parts need.
+/// The settings that all parts of the benchmark share.
 struct Bench {
-    /// This one first.
+    /// The current build comes first.
     builds: Vec<Build>,
-    /// What sources send.
+    /// The audio file that sources send.
     sound: PathBuf,
-    /// At each server, where they are side by side.
+    /// Listeners per server in the comparison.
     listeners: usize,
-    /// For how long.
+    /// The duration of the comparison.
     seconds: u32,
 }
 

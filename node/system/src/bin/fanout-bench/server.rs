@@ -1,4 +1,4 @@
-//! The servers that are measured, and what the system says of them.
+//! Starts the servers under test and reads their CPU time.
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +39,7 @@ pub(crate) struct Server {
     pub(crate) port: u16,
 }
 
-/// Processor time so far, in nanoseconds by thread: a process's own count is in hundredths of a second.
+/// A process id and its CPU time in nanoseconds per thread. The per-process counter only has a resolution of 10 ms.
 pub(crate) struct Used(u32, BTreeMap<PathBuf, u64>);
 
 impl Server {
@@ -67,24 +67,24 @@ impl Used {
         Self(pid, threads.filter_map(|thread| Some((thread.path(), ns(&thread.path())?))).collect())
     }
 
-    /// Seconds of it since then.
+    /// The CPU seconds used since this reading.
     pub(crate) fn since_s(&self) -> f64 {
         let more = |(thread, ns): (PathBuf, u64)| ns.saturating_sub(self.1.get(&thread).copied().unwrap_or(0));
         Self::of(self.0).1.into_iter().map(more).sum::<u64>() as f64 / 1e9
     }
 }
 
-/// A server that was started here, until this is dropped.
+/// A server process. Dropping it stops the server.
 pub(crate) struct Running {
     pub(crate) server: Server,
-    /// That of a node's Icecast.
+    /// The port of the node's Icecast.
     icecast_port: u16,
     children: Vec<Child>,
     folder: TempDir,
 }
 
 impl Running {
-    /// The network is the benchmark's own: all ports are free.
+    /// The benchmark has its own network namespace, so all ports are free.
     fn start(name: &'static str, command: impl FnOnce(&Path, u16) -> Command) -> Self {
         static PORTS: AtomicU16 = AtomicU16::new(10_000);
         let (folder, port) = (tempfile::tempdir().expect("a temporary folder"), PORTS.fetch_add(4, Ordering::Relaxed));
@@ -94,7 +94,7 @@ impl Running {
         Self { server: Server { name, pid: child.id(), port }, icecast_port: port + 1, children: vec![child], folder }
     }
 
-    /// A node with its Icecast, and a source of this sound.
+    /// Starts a node with its Icecast, and a source that sends the file `sound`.
     pub(crate) fn node(build: &Build, sound: &Path, is_proxy: bool) -> Self {
         let mut node = Self::start(build.name, |folder, port| {
             let (icecast, peers, clients, folder) = (port + 1, port + 2, port + 3, folder.display());
@@ -170,7 +170,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         for child in self.children.iter_mut().rev() {
-            // A node ends its Icecast only where it is asked.
+            // Use SIGTERM, because a killed node does not stop its Icecast.
             let ended = Command::new("kill").arg(child.id().to_string()).status().and_then(|_| child.wait());
             if let Err(error) = ended {
                 eprintln!("{} was not ended: {error}", self.server.name);
@@ -178,3 +178,5 @@ impl Drop for Running {
         }
     }
 }
+
+//~ Used>CpuTime used>cpu_time Running>ServerProcess START_LIMIT>START_TIMEOUT said>output

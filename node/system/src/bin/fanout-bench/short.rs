@@ -1,4 +1,4 @@
-//! What a short answer costs, beside nginx's.
+//! Compares the cost of short responses with nginx.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -13,9 +13,9 @@ use crate::{
     server::{MOUNT, Running, Server},
 };
 
-/// Each asks again when it has its answer.
+/// Each client sends its next request when it has a response.
 const CLIENTS: usize = 16;
-/// The servers take turns, so that what else the machine does befalls all.
+/// The servers take turns, so that background load affects all of them equally.
 const ROUNDS: usize = 10;
 const TURN: Duration = Duration::from_millis(200);
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ pub(crate) fn measure(bench: &Bench, goals: &mut Goals) {
     }
 }
 
-/// How many answers all clients got.
+/// Runs all clients for one turn, and returns the number of responses.
 fn ask_for_a_turn(server: &Server, request: &str, status: &str) -> usize {
     let end = Instant::now() + TURN;
     let client = || {
@@ -75,13 +75,14 @@ fn ask_for_a_turn(server: &Server, request: &str, status: &str) -> usize {
     })
 }
 
-/// Whether the connection stays.
+/// Sends one request. Returns whether the connection stays open.
 fn ask(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::io::Result<bool> {
     stream.get_mut().write_all(request.as_bytes())?;
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
     head.make_ascii_lowercase();
-    // A node that has sent on as many in a second as there is room for works as much for the next ones, and says no.
+    // A node refuses once it has redirected as many listeners in a second as there is capacity for. A refusal costs as
+    // much as a redirect.
     let is_full = status == "302" && head.contains("retry-after");
     assert!(is_full || head.split(' ').nth(1) == Some(status), "{head}");
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
@@ -92,3 +93,5 @@ fn ask(stream: &mut BufReader<TcpStream>, request: &str, status: &str) -> std::i
     }
     Ok(stays)
 }
+
+//~ ANSWER_LIMIT>RESPONSE_TIMEOUT ask_for_a_turn>run_turn ask>send_request

@@ -1,36 +1,36 @@
-//! Whether memory stays as it is: the median of the last third of the time beside that of the third before it. The first
-//! third is not looked at: logs, caches and the allocator fill up.
+//! Detects memory growth by comparing the medians of the last two thirds of a run. The first third is ignored, because
+//! logs, caches and the allocator are still filling up.
 
-/// So much more is no growth: by so much differ the medians of a node whose listeners come and go.
+/// The medians vary by this much when listeners come and go, so a smaller increase is not growth.
 const TOLERATED_MIB: f64 = 12.0;
-/// A node that nobody uses any more keeps no more than this: half of the smallest server's memory is for the others there.
+/// The most that an idle node may keep: half the memory of the smallest supported server.
 const LEFT_MIB_MAX: f64 = 256.0;
 
-/// What a run has shown, in MiB.
+/// The result of a run, in MiB.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Verdict {
     /// The median of the second third.
     pub(crate) before: f64,
-    /// That of the last.
+    /// The median of the last third.
     pub(crate) after: f64,
-    /// What was left when all had gone.
+    /// Resident memory after all clients have left.
     pub(crate) left: f64,
 }
 
 impl Verdict {
-    /// Of samples that were taken at equal distances; `None` for too few.
+    /// Evaluates evenly spaced samples. Returns `None` if there are too few.
     pub(crate) fn of(samples: &[f64], left: f64) -> Option<Self> {
         let third = samples.len() / 3;
         let (before, after) = samples.get(third..)?.split_at_checked(third)?;
         Some(Self { before: median(before)?, after: median(after)?, left })
     }
 
-    /// What is wrong; `None` where memory stays as it is.
+    /// Describes the problem, or returns `None` if memory is stable.
     pub(crate) fn complaint(&self) -> Option<&'static str> {
         if self.after > self.before + TOLERATED_MIB {
-            Some("it grows")
+            Some("memory grows")
         } else if self.left > LEFT_MIB_MAX {
-            Some("it keeps too much when all have gone")
+            Some("the idle node keeps too much memory")
         } else {
             None
         }
@@ -61,3 +61,5 @@ mod tests {
         assert_eq!(Verdict::of(&[1.0, 2.0], 1.0), None);
     }
 }
+
+//~ what_fills_up_at_first_and_then_stays_is_flat_and_what_goes_on_growing_is_not>warm_up_is_flat_and_steady_growth_is_not

@@ -1,5 +1,5 @@
-//! What happens at a station's node on a day, in minutes: sources that come and go, listeners, wrong passwords, watches
-//! that are read and such as are not, pages, questions to its DNS.
+//! The soak workload: sources and listeners that come and go, wrong passwords, read and unread watches, page requests
+//! and DNS queries.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -25,17 +25,17 @@ use crate::node::{Ports, make_mount};
 const MOUNTS: u64 = 12;
 const LISTENERS: u64 = 150;
 const WATCHERS: u64 = 40;
-/// Keys that are written, each so many bytes: the log keeps the last thousands of them, which is no growth.
+/// The number of keys written. The Raft log keeps the last few thousand writes, which is bounded and not a leak.
 const KEYS: u64 = 50;
 const VALUE_BYTES: usize = 500;
 /// An MP3 frame of 128 kbit/s at 44,100 Hz, and how long it plays.
 const FRAME: [u8; 4] = [0xff, 0xfb, 0x90, 0x00];
 const FRAME_BYTES: usize = 417;
 const FRAME_US: u64 = 26_122;
-/// Long enough for whatever a busy machine does.
+/// Generous, so that it holds on a busy machine.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// Dice that fall the same in each run.
+/// A seeded xorshift RNG, so that runs are repeatable.
 struct Dice(u64);
 
 impl Dice {
@@ -55,7 +55,7 @@ impl Dice {
     }
 }
 
-/// Begins it all; it ends when this is dropped.
+/// Starts the workload. Dropping the result stops it.
 pub(crate) fn begin(ports: &Ports) -> JoinSet<()> {
     let mut all = JoinSet::new();
     (0..MOUNTS).for_each(|number| drop(all.spawn(sources(ports.clone(), number))));
@@ -72,7 +72,7 @@ fn mount(number: u64) -> String {
     format!("/soak{number}.mp3")
 }
 
-/// What is written and read within the limit; how it went is the node's business.
+/// Sends a request and reads the start of the response, whatever its status.
 async fn ask(at: SocketAddr, request: &str, most: usize) -> std::io::Result<TcpStream> {
     let asked = async {
         let mut stream = TcpStream::connect(at).await?;
@@ -89,7 +89,7 @@ fn put(mount: &str, login: &str) -> String {
     format!("PUT {mount} HTTP/1.1\r\nHost: x\r\nAuthorization: Basic {login}\r\nContent-Type: audio/mpeg\r\n\r\n")
 }
 
-/// A mount's source: on air for a while, away for a moment; now and then the mount is made anew.
+/// Runs a source that repeatedly streams and disconnects. The mount is recreated after every fourth connection.
 async fn sources(ports: Ports, number: u64) {
     let (mut dice, mount) = (Dice::new(number), mount(number));
     loop {
@@ -121,7 +121,7 @@ async fn listeners(front: SocketAddr, number: u64) {
     }
 }
 
-/// Streams of watches; every other one is not read.
+/// Opens watch streams repeatedly. Clients with an odd number never read them.
 async fn watchers(ports: Ports, number: u64) {
     let mut dice = Dice::new(number + 10_000);
     loop {
@@ -130,11 +130,11 @@ async fn watchers(ports: Ports, number: u64) {
             let create = WatchCreateRequest { key: format!("soak/{key}").into(), prev_kv: true, ..Default::default() };
             WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
         };
-        // Ends with `_watching`: a connection stays for as long as one of its requests does.
+        // The request stream ends when `_watching` is dropped. Until then it keeps the connection open.
         let (_watching, rest) = mpsc::channel(1);
         let requests =
             tokio_stream::StreamExt::chain(tokio_stream::iter((0..KEYS).map(create)), ReceiverStream::new(rest));
-        // What is not read fills up its connection.
+        // Use a separate connection, because unread responses fill it up.
         let mut client = WatchClient::new(ports.clients.connect_lazy());
         if let Ok(Ok(answers)) = timeout(LIMIT, client.watch(requests)).await {
             let mut answers = answers.into_inner();
@@ -149,7 +149,7 @@ async fn watchers(ports: Ports, number: u64) {
     }
 }
 
-/// Writes the keys one after the other, and has the store forget what they were.
+/// Writes the keys in turn, and compacts the history periodically.
 async fn writers(ports: Ports) {
     let mut store = KvClient::new(ports.channel);
     for turn in 0_u64.. {
@@ -163,7 +163,7 @@ async fn writers(ports: Ports) {
     }
 }
 
-/// Who does not know the password.
+/// Connects sources with wrong passwords.
 async fn guessers(front: SocketAddr) {
     for turn in 0_u64.. {
         let _refused = ask(front, &put(&mount(turn % MOUNTS), &format!("source:guess{turn}")), 1_000).await;
@@ -183,7 +183,7 @@ async fn visitors(front: SocketAddr) {
     }
 }
 
-/// Each from another network: all of 127.0.0.0/8 is this machine.
+/// Sends each DNS query from a different network in 127.0.0.0/8.
 async fn resolvers(dns: SocketAddr) {
     // `radio.test`, A.
     let question = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x05radio\x04test\x00\x00\x01\x00\x01";
@@ -196,3 +196,5 @@ async fn resolvers(dns: SocketAddr) {
         sleep(Duration::from_millis(5)).await;
     }
 }
+
+//~ Dice>Rng dice>rng LIMIT>TIMEOUT ask>send_request heard>buffer front>http

@@ -1,5 +1,5 @@
-//! A station's day in minutes: `soak [SECONDS]` lives in a node of a released binary, prints its resident memory as a curve,
-//! and says whether that stays as it is. Exit codes: 0 it does, 1 it grows or the node ended, 2 wrong usage.
+//! Soak test: `soak [SECONDS]` runs a mixed workload against a release build and plots the node's resident memory.
+//! Exit codes: 0 if memory is stable, 1 if it grows or the node exited, 2 for a usage error.
 
 mod curve;
 mod life;
@@ -15,15 +15,15 @@ use autoradio_system::{open_files, resident_kib};
 use curve::Verdict;
 use node::Node;
 
-/// The least time: a log alone takes 40 seconds to fill up.
+/// The shortest run. A mount log alone takes 40 seconds to fill up.
 const SECONDS_MIN: u64 = 120;
-/// How many samples there are of a run.
+/// Samples per run.
 const SAMPLES: u32 = 120;
-/// A line for each so many of them.
+/// Samples per printed line.
 const SAMPLES_A_LINE: usize = 4;
-/// How long the node is left alone afterwards: what nobody wants is forgotten a minute after the mount's hold.
+/// The idle time after the workload. A node frees an unused mount one minute after its hold time.
 const QUIET: Duration = Duration::from_secs(80);
-/// The curve's width, for so many MiB.
+/// The scale of the plot: a width in characters, and the MiB that it represents.
 const BAR: (f64, f64) = (60.0, 300.0);
 
 #[tokio::main]
@@ -67,7 +67,7 @@ fn resident(node: &Node) -> f64 {
     resident_kib(node.pid()) as f64 / 1_024.0
 }
 
-/// Resident memory in MiB, at equal distances; `None` where the node ended.
+/// Samples resident memory in MiB at regular intervals. Returns `None` if the node exited.
 async fn watch(node: &mut Node, length: Duration) -> Option<Vec<f64>> {
     let (began, mut samples) = (Instant::now(), Vec::new());
     for number in 1..=SAMPLES {
@@ -78,7 +78,7 @@ async fn watch(node: &mut Node, length: Duration) -> Option<Vec<f64>> {
         samples.push(resident(node));
         if samples.len().is_multiple_of(SAMPLES_A_LINE) {
             let (mib, seconds) = (samples.last()?, began.elapsed().as_secs());
-            // Neither is negative, nor wide.
+            // The clamp keeps the cast in range.
             let bar = "#".repeat((mib / BAR.1 * BAR.0).clamp(0.0, BAR.0 * 3.0) as usize);
             println!("{:>4}:{:02} {mib:>6.1} MiB {:>6} {bar}", seconds / 60, seconds % 60, open_files(node.pid()));
         }

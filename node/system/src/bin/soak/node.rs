@@ -1,4 +1,4 @@
-//! The node that is lived in: one of a released binary, on loopback.
+//! The node under test: a release build on loopback.
 
 use std::{
     net::{SocketAddr, TcpListener},
@@ -12,17 +12,17 @@ use autoradio_system::{program, wait_until};
 use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
 
-/// Where its ports are. Cheap to clone.
+/// The node's addresses. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Ports {
     pub(crate) front: SocketAddr,
     pub(crate) dns: SocketAddr,
     pub(crate) clients: Endpoint,
-    /// A connection to the clients' port that all share who read what they get.
+    /// A connection to the client port, shared by all clients that read their responses.
     pub(crate) channel: Channel,
 }
 
-/// A daemon; asked to end when dropped.
+/// A running daemon. Dropping it sends `SIGTERM`.
 pub(crate) struct Node {
     child: Child,
     pub(crate) ports: Ports,
@@ -34,7 +34,7 @@ fn free() -> SocketAddr {
 }
 
 impl Node {
-    /// Founds a cluster of one with its data below `folder`, and its Icecast where there is one.
+    /// Creates a one-node cluster with its data below `folder`. The node runs Icecast if it is installed.
     pub(crate) async fn start(folder: &Path) -> Self {
         let [front, dns, clients, peers, icecast] = [(); 5].map(|()| free());
         let log = std::fs::File::create(folder.join("node.log")).expect("a log file");
@@ -78,7 +78,7 @@ impl Drop for Node {
     }
 }
 
-/// Makes a mount, anew where there is one; its source's login.
+/// Creates or recreates a mount, and returns the source's `user:password`.
 pub(crate) async fn make_mount(ports: &Ports, name: &str) -> String {
     let mut admin = AdminClient::new(ports.channel.clone());
     loop {
@@ -91,3 +91,5 @@ pub(crate) async fn make_mount(ports: &Ports, name: &str) -> String {
         sleep(Duration::from_millis(200)).await;
     }
 }
+
+//~ front>http _told>_signalled
