@@ -89,14 +89,7 @@ fn encode_path(path: &str) -> String {
 
 /// Percent-encodes all but RFC 3986's unreserved characters.
 fn encode(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut encoded, byte| {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            let _ = write!(encoded, "%{byte:02X}");
-        }
-        encoded
-    })
+    autoradio_icy::target::percent_encode(text, b"-._~")
 }
 
 #[cfg(test)]

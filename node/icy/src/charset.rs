@@ -1,33 +1,33 @@
-//! Text from encoders and automation, in whatever charset it comes.
+//! Detects and decodes the charset of text from encoders and playout software.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
-/// The charset of a name that the web knows, in any case.
+/// Looks up a charset by its WHATWG label, ignoring case.
 pub(crate) fn named(name: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label_no_replacement(name)
 }
 
-/// A charset's name as it is kept.
+/// Returns the canonical name of a charset, which is the form stored in mount settings.
 ///
 /// # Errors
-/// There is none of that name.
+/// The name is not a known charset.
 pub fn canonical(name: &str) -> Result<String, String> {
     let found = named(name.as_bytes()).map(|charset| charset.name().to_owned());
     found.ok_or_else(|| {
         format!(
-            "there is no charset {name:?}; there are windows-1251, iso-8859-2, shift_jis and all that browsers know"
+            "unknown charset {name:?}; use a name that browsers support, such as windows-1251, iso-8859-2 or shift_jis"
         )
     })
 }
 
-/// The charset that bytes are read in: UTF-8 where they are that, since programs say Latin-1 of everything; else the one that was
-/// `said` with them, the mount's `usual` one, or a guess.
+/// Chooses the charset for `bytes`. Valid UTF-8 is read as UTF-8, because many programs label all text as Latin-1.
+/// Other text is read in the `declared` charset, else in the mount's `fallback` charset, else in a guessed one.
 pub(crate) fn of(bytes: &[u8], said: Option<&'static Encoding>, usual: Option<&'static Encoding>) -> &'static Encoding {
     let said = said.filter(|said| *said != UTF_8);
     match std::str::from_utf8(bytes) {
         Ok(text) => said.filter(|said| is_utf_8_by_chance(text, said)).unwrap_or(UTF_8),
-        // Cut within its last letter.
+        // UTF-8 that was truncated inside its last character.
         Err(error) if error.error_len().is_none() && !bytes[..error.valid_up_to()].is_ascii() && said.is_none() => {
             UTF_8
         }
@@ -35,8 +35,10 @@ pub(crate) fn of(bytes: &[u8], said: Option<&'static Encoding>, usual: Option<&'
     }
 }
 
-/// UTF-16 and ISO-2022-JP may look like ASCII. And one letter in five of GBK or EUC is UTF-8 of two bytes: one or two may be, but no more,
-/// and not within a Latin word.
+/// Whether text in the `declared` charset is valid UTF-8 only by chance. UTF-16 and ISO-2022-JP can look like ASCII.
+/// One in five GBK or EUC characters is also a valid two-byte UTF-8 sequence. Up to two such characters count as
+/// chance,
+/// unless they are part of a Latin word.
 fn is_utf_8_by_chance(text: &str, said: &'static Encoding) -> bool {
     let foreign = || text.chars().filter(|letter| !letter.is_ascii());
     let is_in_word = |(one, next): (char, char)| {
@@ -50,7 +52,7 @@ fn is_utf_8_by_chance(text: &str, said: &'static Encoding) -> bool {
 }
 
 fn guess(bytes: &[u8]) -> &'static Encoding {
-    // One letter tells no language.
+    // A single non-ASCII letter is not enough to detect a language.
     if bytes.iter().filter(|byte| !byte.is_ascii()).count() < 2 && bytes.iter().any(|byte| *byte >= 0xc0) {
         return WINDOWS_1252;
     }
@@ -59,7 +61,7 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
     detector.guess(None, Utf8Detection::Deny)
 }
 
-/// Bytes as text, from somebody whose `usual` charset may be known.
+/// Decodes bytes as UTF-8 if they are valid, else in the `fallback` charset or a guessed one.
 pub(crate) fn to_text(bytes: &[u8], usual: Option<&'static Encoding>) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) => text.to_owned(),
@@ -102,3 +104,5 @@ mod tests {
         assert!(canonical("CP1251").as_deref() == Ok("windows-1251") && canonical("runes").is_err());
     }
 }
+
+//~ named>by_label of>detect said>declared usual>fallback foreign>non_ascii what_nobody_names_is_guessed>undeclared_charset_is_guessed utf_8_then_what_is_said_then_the_mounts>utf_8_takes_precedence_over_declared_and_mount_charsets

@@ -1,43 +1,43 @@
-//! Chunked transfer coding (RFC 9112 §7.1), undone piece by piece: curl sends streams this way, and Icecast lets the
-//! chunk sizes into the audio.
+//! Incremental decoder for chunked transfer coding (RFC 9112 §7.1). curl sends streams this way.
+//! Icecast does not decode them, so its listeners receive the chunk sizes as audio.
 
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-/// The longest line with a chunk's size, in bytes: 16 digits and room for an extension.
+/// Maximum length of a chunk-size line: 16 digits plus room for an extension.
 pub const MAX_SIZE_LINE_BYTES: usize = 256;
-/// The longest trailer section, in bytes; trailers are read over.
+/// Maximum length of the trailer section. Trailers are discarded.
 pub const MAX_TRAILER_BYTES: usize = 8 * 1024;
-/// The largest chunk, in bytes. Chunks are never buffered whole; a larger size is a mistake or an attack.
+/// Maximum chunk size. Chunks are never buffered whole, so this only rejects mistakes and attacks.
 pub const MAX_CHUNK_BYTES: u64 = 1 << 40;
 
-/// What was wrong with the coding: the connection must be closed.
+/// Invalid chunked encoding. The caller must close the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkedError {
     /// The size is not a hex number.
     #[error("a chunk's size is not a hexadecimal number")]
     Size,
-    /// The size is out of bounds.
+    /// The size exceeds [`MAX_CHUNK_BYTES`].
     #[error("a chunk is larger than 1 TiB")]
     TooLarge,
-    /// The size's line is too long.
+    /// The chunk-size line exceeds [`MAX_SIZE_LINE_BYTES`].
     #[error("the line with a chunk's size is longer than 256 bytes")]
     LineTooLong,
-    /// No line end where one must be.
-    #[error("a chunk does not end with a line end")]
+    /// A required CRLF is missing.
+    #[error("a chunk is not terminated by CRLF")]
     LineEnd,
-    /// Too many trailers.
+    /// The trailers exceed [`MAX_TRAILER_BYTES`].
     #[error("the trailers are longer than 8 KiB")]
     TrailersTooLong,
 }
 
-/// What a push gave.
+/// The result of [`ChunkedDecoder::push`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// Where in the input the body's bytes are, in order; never empty ranges.
+    /// The ranges of the input that hold body bytes, in order. No range is empty.
     pub pieces: Vec<Range<usize>>,
-    /// How much of the input was read: all of it unless the body ended.
+    /// Number of input bytes consumed. This is the whole input unless the body ended.
     pub consumed: usize,
     /// Whether the body ended.
     pub ended: bool,
@@ -45,25 +45,25 @@ pub struct Decoded {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum State {
-    /// In the size's digits.
+    /// Reading the digits of a chunk size.
     Size { digits: u8 },
-    /// Behind the digits: an extension, up to the line end.
+    /// Skipping a chunk extension, up to the end of the line.
     Extension,
     /// The line feed after a size.
     SizeLf,
-    /// In a chunk.
+    /// Reading chunk data.
     Data,
     /// The carriage return after a chunk.
     DataCr,
     /// The line feed after a chunk.
     DataLf,
-    /// In a trailer; `line` bytes of the line so far.
+    /// Skipping trailers. `line` is the length of the current line so far.
     Trailer { line: usize },
-    /// All read.
+    /// The body is complete.
     Ended,
 }
 
-/// An incremental decoder; holds no bytes.
+/// An incremental decoder that buffers no input.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChunkedDecoder {
     state: State,
@@ -80,10 +80,10 @@ impl Default for ChunkedDecoder {
 }
 
 impl ChunkedDecoder {
-    /// Reads on. After the end nothing more is consumed.
+    /// Decodes the next input bytes. Consumes nothing once the body has ended.
     ///
     /// # Errors
-    /// [`ChunkedError`]; the decoder must not be used any more.
+    /// The encoding is invalid. The decoder must not be used afterwards.
     pub fn push(&mut self, input: &[u8]) -> Result<Decoded, ChunkedError> {
         let mut out = Decoded::default();
         while let (Some(byte), false) = (input.get(out.consumed), self.state == State::Ended) {
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Decodes input that comes in pieces of `step` bytes: the body, whether it ended, and what is left over.
+    /// Decodes input `step` bytes at a time. Returns the body, whether it ended, and the number of unread bytes.
     fn decode(input: &[u8], step: usize) -> Result<(Vec<u8>, bool, usize), ChunkedError> {
         let (mut decoder, mut body, mut read) = (ChunkedDecoder::default(), Vec::new(), 0);
         for piece in input.chunks(step) {
@@ -214,3 +214,5 @@ mod tests {
         }
     }
 }
+
+//~ pieces>ranges there>available piece>slice bodies_are_decoded_at_every_cut>bodies_are_decoded_at_every_read_size faults_are_refused>invalid_encoding_is_rejected what_was_coded_comes_back>encoded_body_round_trips

@@ -1,4 +1,4 @@
-//! Who a client is, and what it calls the server, behind reverse proxies that are trusted.
+//! Determines a client's address, scheme and host from the headers of trusted reverse proxies.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -9,7 +9,7 @@ use ipnet::IpNet;
 
 use crate::head::RequestHead;
 
-/// The address or network of a reverse proxy whose word on its clients counts.
+/// The address or network of a reverse proxy whose forwarding and PROXY headers are trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrustedProxy(IpNet);
 
@@ -18,38 +18,41 @@ impl FromStr for TrustedProxy {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let network = text.trim().parse().or_else(|_| text.trim().parse::<IpAddr>().map(IpNet::from));
-        network.map(Self).map_err(|_| "give an address or a network, as 127.0.0.1 or 10.0.0.0/8".into())
+        network.map(Self).map_err(|_| "expected an address or a network, such as 127.0.0.1 or 10.0.0.0/8".into())
     }
 }
 
-/// Whether an address is that of one of these proxies.
+/// Whether `ip` belongs to one of the trusted proxies.
 #[must_use]
 pub fn is_trusted(proxies: &[TrustedProxy], ip: IpAddr) -> bool {
     proxies.iter().any(|proxy| proxy.0.contains(&ip.to_canonical()))
 }
 
-/// A client as the outside sees it.
+/// The original client of a request, which may be behind reverse proxies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Client {
-    /// Its address; the port is 0 where a proxy did not tell it.
+    /// The client's address. The port is 0 if the proxy did not report it.
     pub address: SocketAddr,
-    /// Whether it speaks TLS.
+    /// Whether the client connected over TLS.
     pub is_secure: bool,
-    /// Whether a trusted proxy spoke for it: the nodes' own addresses may be of no use to it.
+    /// Whether the client came through a trusted proxy. Such a client may be unable to reach the nodes directly.
     pub is_proxied: bool,
-    /// What it calls the server, with the port if it says one; fit to be written into any page.
+    /// The host that the client requested, with the port if given. Validated, so it is safe to write into any page.
     pub host: Option<String>,
 }
 
 impl Client {
-    /// Who has connected from there.
+    /// A client that connected directly from `address`, without TLS.
     #[must_use]
     pub fn at(address: SocketAddr) -> Self {
         Self { address, is_secure: false, is_proxied: false, host: None }
     }
 
-    /// With what its request says. `X-Forwarded-For` comes before `Forwarded`: nearly every proxy writes the one, and passes on
-    /// the other as a client made it up.
+    /// Applies the request's `Host` header and, if the peer is a trusted proxy, its forwarding headers.
+    ///
+    /// `X-Forwarded-For` takes precedence over `Forwarded`. Nearly every proxy sets the former, and passes the latter
+    /// on
+    /// unchanged even if the client forged it.
     #[must_use]
     pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
         self.host = head.header("host").and_then(host);
@@ -58,7 +61,8 @@ impl Client {
         }
         let (mut proto, mut named, mut hops) = (None, None, 0_usize);
         let is_standard = head.header("x-forwarded-for").is_none();
-        // From the nearest hop outwards: what stands before the first stranger is his own word.
+        // Walk outwards from the nearest hop. Stop at the first untrusted address, which could have forged all earlier
+        // entries.
         for hop in list(head, if is_standard { "forwarded" } else { "x-forwarded-for" }).into_iter().rev() {
             hops += 1;
             (proto, named) = (parameter(hop, "proto").or(proto), parameter(hop, "host").or(named));
@@ -68,7 +72,7 @@ impl Client {
                 break;
             }
         }
-        // Where each proxy added its item, that of the outermost one that is trusted.
+        // If every proxy appended a value, use the value from the outermost trusted proxy.
         let outermost = |name| list(head, name).into_iter().rev().take(hops.max(1)).next_back();
         let (proto, named) = (proto.or(outermost("x-forwarded-proto")), named.or(outermost("x-forwarded-host")));
         self.is_proxied |= hops > 0 || proto.or(named).is_some();
@@ -91,14 +95,14 @@ impl Client {
         if self.is_secure { "https" } else { "http" }
     }
 
-    /// What the server's URLs begin with for it: `https://radio.example`.
+    /// The server's base URL as this client sees it, such as `https://radio.example`.
     #[must_use]
     pub fn base_url(&self) -> Option<String> {
         self.host.as_ref().map(|host| format!("{}://{host}", self.scheme()))
     }
 }
 
-/// The items of all headers of a name.
+/// The comma-separated items of all headers with this name.
 fn list<'a>(head: &'a RequestHead, name: &str) -> Vec<&'a str> {
     head.headers.iter().filter(|(n, _)| n == name).flat_map(|(_, value)| value.split(',')).map(str::trim).collect()
 }
@@ -113,7 +117,7 @@ fn address(text: &str) -> Option<SocketAddr> {
     text.parse().ok().or_else(|| Some(SocketAddr::new(text.trim_matches(['[', ']']).parse().ok()?, 0)))
 }
 
-/// A host is repeated only where it is one.
+/// Validates a host and optional port, because responses echo them.
 fn host(text: &str) -> Option<String> {
     let is_fit =
         (1..=255).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:[]_".contains(&b));
@@ -159,3 +163,5 @@ mod tests {
         }
     }
 }
+
+//~ list>header_items named>forwarded_host usual>default_port is_fit>is_valid only_a_trusted_proxys_word_counts>forwarding_headers_are_used_only_from_trusted_proxies

@@ -1,4 +1,4 @@
-//! Where a body ends, and which of a connection's bytes are its own (RFC 9112 §6.3).
+//! Message body framing: finds a body's bytes and its end within a connection (RFC 9112 §6.3).
 
 use std::ops::Range;
 
@@ -6,41 +6,41 @@ use serde::{Deserialize, Serialize};
 
 use crate::chunked::{ChunkedDecoder, ChunkedError};
 
-/// How far a body has come.
+/// How a body is delimited, and how much of it remains.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Framing {
-    /// It goes on until the connection ends: what nearly every encoder sends.
+    /// The body lasts until the connection closes. Nearly every encoder sends this.
     Unframed,
-    /// So many bytes are left.
+    /// The body has a `Content-Length`, of which this many bytes remain.
     Length(u64),
-    /// It comes in chunks.
+    /// The body uses chunked transfer coding.
     Chunked(ChunkedDecoder),
-    /// Nothing more belongs to it.
+    /// The body is complete.
     Ended,
 }
 
 impl Framing {
-    /// As a head says.
+    /// Chooses the framing from a head's `Transfer-Encoding` and `Content-Length`.
     #[must_use]
     pub fn of(is_chunked: bool, length_bytes: Option<u64>) -> Self {
         match length_bytes {
             _ if is_chunked => Self::Chunked(ChunkedDecoder::default()),
-            // libshout says 0 and means none; a stream of no bytes is nobody's wish.
+            // libshout sends a length of 0 to mean unknown. No source intends to send an empty stream.
             Some(length) if length > 0 => Self::Length(length),
             _ => Self::Unframed,
         }
     }
 
-    /// Whether all of it has come.
+    /// Whether the whole body has been received.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self, Self::Ended)
     }
 
-    /// Where the body is in the connection's next bytes.
+    /// Consumes the connection's next bytes and returns the ranges of `raw` that hold body data.
     ///
     /// # Errors
-    /// Its chunks are damaged.
+    /// The chunked encoding is invalid.
     pub fn undo(&mut self, raw: &[u8]) -> Result<Vec<Range<usize>>, ChunkedError> {
         let first = |bytes| std::iter::once(0..bytes).collect();
         let (pieces, has_ended) = match self {
@@ -59,3 +59,5 @@ impl Framing {
         Ok(pieces)
     }
 }
+
+//~ undo>decode pieces>ranges of>new

@@ -1,4 +1,4 @@
-//! Request heads as sources and players send them: read leniently, refused where leniency would be dangerous.
+//! Request heads from sources and players. Parsing is lenient, except where that would allow request smuggling.
 
 use std::collections::BTreeMap;
 
@@ -13,34 +13,34 @@ use crate::charset::to_text;
 mod parse;
 pub use parse::{parse_head, parse_head_in};
 
-/// The longest head that is read: hyper's and nginx's bound is near; encoders send under 1 KiB.
+/// Maximum size of a head. hyper and nginx have similar limits, and encoders send less than 1 KiB.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024;
-/// Most header lines in a head; browsers send about 20.
+/// Maximum number of headers. Browsers send about 20.
 pub const MAX_HEADERS: usize = 64;
-/// The longest `Authorization` value that is decoded; names and passwords are far shorter.
+/// Maximum length of an `Authorization` value. Real credentials are far shorter.
 pub const MAX_AUTHORIZATION_BYTES: usize = 1024;
-/// The longest value of an `ice-*` header that is kept, in bytes: it goes into the store with the source's claim.
+/// Longer `ice-*` values are truncated, because they are stored with the source's claim.
 pub const MAX_ICE_VALUE_BYTES: usize = 512;
-/// Most `ice-*` headers that are kept.
+/// Maximum number of `ice-*` headers kept per source.
 pub const MAX_ICE_HEADERS: usize = 24;
 
-/// What the bytes read so far are.
+/// The result of parsing the bytes received so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HeadResult {
-    /// Read on.
+    /// More bytes are needed.
     Incomplete,
-    /// A whole head.
+    /// The head is complete.
     Head {
-        /// The head.
+        /// The parsed head.
         head: RequestHead,
-        /// Where the body starts in the bytes given.
+        /// Offset of the body in the input.
         body_offset: usize,
     },
-    /// Not a head that is served: answer with this status and close.
+    /// The request is invalid. Respond with this status and close the connection.
     Bad {
         /// The HTTP status: 400, 413, 431, 501 or 505.
         status: u16,
-        /// What is wrong, as a sentence for the client.
+        /// The error message for the client.
         reason: &'static str,
     },
 }
@@ -52,22 +52,22 @@ pub enum Version {
     Http10,
     /// `HTTP/1.1`
     Http11,
-    /// `ICE/1.0`: old sources.
+    /// `ICE/1.0`, sent by old encoders.
     Ice10,
 }
 
-/// A request head that was read.
+/// A parsed request line and its headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestHead {
     /// The method as sent (`GET`, `PUT`, `SOURCE`, …).
     pub method: String,
-    /// The target as sent, bytes that are not UTF-8 read as what they most likely are.
+    /// The undecoded request target. If it is not UTF-8, its charset is guessed.
     pub target: String,
     /// The path, percent-decoded; without control characters. `*` for `OPTIONS *`.
     pub path: String,
     /// The query's parameters in order, decoded.
     pub query: Vec<(String, String)>,
-    /// The version.
+    /// The protocol version from the request line.
     pub version: Version,
     /// The headers in order, names in lower case, values trimmed.
     pub headers: Vec<(String, String)>,
@@ -86,8 +86,8 @@ impl RequestHead {
         self.query.iter().find(|(n, _)| n == name).map(|(_, v)| v.as_str())
     }
 
-    /// User and password of an `Authorization: Basic` header (RFC 7617). `None` where there is none, or where it is
-    /// not readable: both are answered with 401.
+    /// User and password from an `Authorization: Basic` header (RFC 7617).
+    /// Returns `None` if the header is missing or malformed. Both cases get a 401.
     #[must_use]
     pub fn basic_auth(&self) -> Option<(String, String)> {
         let value = self.header("authorization").filter(|v| v.len() <= MAX_AUTHORIZATION_BYTES)?;
@@ -95,7 +95,7 @@ impl RequestHead {
         if !scheme.eq_ignore_ascii_case("basic") {
             return None;
         }
-        // Embedded encoders leave the padding off.
+        // Embedded encoders omit the padding.
         let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
         let bytes = GeneralPurpose::new(&alphabet::STANDARD, config).decode(encoded.trim()).ok()?;
         let text = to_text(&bytes, None);
@@ -111,7 +111,7 @@ impl RequestHead {
         self.header("icy-metadata").is_some_and(|v| v.parse::<u32>().is_ok_and(|n| n > 0))
     }
 
-    /// How many bytes of sound a source sends between two titles, where it sends them so.
+    /// The number of audio bytes between two metadata blocks, if the source sends inline titles.
     #[must_use]
     pub fn metaint_bytes(&self) -> Option<usize> {
         self.header("icy-metaint").and_then(|v| v.parse().ok()).filter(|bytes| *bytes > 0)
@@ -123,19 +123,19 @@ impl RequestHead {
         self.version == Version::Http11 && self.has_token("expect", "100-continue")
     }
 
-    /// Whether the body comes in chunks.
+    /// Whether the body uses chunked transfer coding.
     #[must_use]
     pub fn is_chunked(&self) -> bool {
         self.header("transfer-encoding").is_some()
     }
 
-    /// The body's length in bytes, where the client says one.
+    /// The `Content-Length` in bytes, if present.
     #[must_use]
     pub fn content_length(&self) -> Option<u64> {
         self.header("content-length").and_then(|v| v.parse().ok())
     }
 
-    /// The `User-Agent`, or nothing.
+    /// The `User-Agent`, or an empty string.
     #[must_use]
     pub fn user_agent(&self) -> &str {
         self.header("user-agent").unwrap_or_default()
@@ -147,21 +147,24 @@ impl RequestHead {
         mime_type(&self.headers)
     }
 
-    /// What a source says of itself: `ice-*` and `icy-*` headers, names in lower case with the prefix cut
-    /// (`ice-name` → `name`), control characters removed, bounded. `ice-` wins over `icy-`; `icy-br` is
-    /// called `bitrate` and `icy-pub` `public`, as their `ice-` twins are.
+    /// The stream information from the `ice-*` and `icy-*` headers.
+    ///
+    /// Keys are in lower case without the prefix (`ice-name` becomes `name`). Values are truncated and have no control
+    /// characters.
+    /// `ice-` takes precedence over `icy-`. `icy-br` and `icy-pub` get the keys of their `ice-` equivalents, `bitrate`
+    /// and `public`.
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
         ice_of(&self.headers)
     }
 
-    /// Whether the client asked for a part of the stream (`Range`). A live stream has none: it is answered whole.
+    /// Whether the request has a `Range` header. Live streams ignore the range.
     #[must_use]
     pub fn wants_range(&self) -> bool {
         self.header("range").is_some()
     }
 
-    /// Whether the client says in `Accept` that it takes this type (also by `type/*` or `*/*`, or by saying nothing).
+    /// Whether `Accept` allows this MIME type. Wildcards match, and a missing header allows every type.
     #[must_use]
     pub fn accepts(&self, mime: &str) -> bool {
         let Some(accept) = self.header("accept") else { return true };
@@ -189,18 +192,18 @@ pub fn basic_authorization(user: impl AsRef<[u8]>, password: impl AsRef<[u8]>) -
     format!("Basic {}", STANDARD.encode([user.as_ref(), password.as_ref()].join(&b':')))
 }
 
-/// The first of these headers that has this (lower-case) name.
+/// The value of the first header with this lower-case name.
 pub(crate) fn first<'a>(headers: &'a [(String, String)], name: &str) -> Option<&'a str> {
     headers.iter().find(|(n, _)| n == name).map(|(_, v)| v.as_str())
 }
 
-/// The MIME type that these headers say, without parameters, in lower case.
+/// The `Content-Type` in lower case, without parameters.
 pub(crate) fn mime_type(headers: &[(String, String)]) -> Option<String> {
     let said = first(headers, "content-type")?.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     (!said.is_empty()).then_some(said)
 }
 
-/// What a server or a source says of its stream in its headers: see [`RequestHead::ice`].
+/// Extracts stream information from request or response headers. See [`RequestHead::ice`].
 pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for prefix in ["ice-", "icy-"] {
@@ -223,13 +226,14 @@ pub(crate) fn ice_of(headers: &[(String, String)]) -> BTreeMap<String, String> {
     found
 }
 
-/// The beginning of a text, of so many characters at most.
+/// Truncates `text` to at most `max_chars` characters.
 #[must_use]
 pub fn first_chars(text: &str, most: usize) -> &str {
     if text.len() <= most { text } else { text.char_indices().nth(most).map_or(text, |(end, _)| &text[..end]) }
 }
 
-/// Text from outside on one line: without control or bidirectional characters, cut at `limit` bytes on a character's edge.
+/// Removes control and bidirectional characters from untrusted text, and truncates it to `limit` bytes at a character
+/// boundary.
 pub fn bounded_text(text: &str, limit: usize) -> String {
     let mut out = String::with_capacity(text.len().min(limit));
     for c in text.chars().filter(|c| !sanitize::is_unsafe(*c)) {
@@ -243,3 +247,5 @@ pub fn bounded_text(text: &str, limit: usize) -> String {
 
 #[cfg(test)]
 mod tests;
+
+//~ first>first_header said>mime ice_of>ice_headers most>max_chars

@@ -43,7 +43,8 @@ const ALLOWED: &[&str] = &[
 /// origin of its own.
 pub(crate) const SANDBOX_HEADERS: &str = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n";
 
-/// The same for the local Icecast, where they also apply to its status page, which has links to playlists.
+/// The sandbox headers for the local Icecast. They also apply to its status page, whose playlist links need
+/// `allow-downloads`.
 pub const ICECAST_SANDBOX_HEADERS: [(&str, &str); 2] =
     [("X-Content-Type-Options", "nosniff"), ("Content-Security-Policy", "sandbox allow-downloads")];
 

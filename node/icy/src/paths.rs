@@ -4,13 +4,13 @@ use autoradio_machine::MountName;
 
 use crate::target::percent_encode;
 
-/// Where mounts are served without ever a redirect.
+/// Path prefix under which a node serves mounts itself and never redirects.
 pub const STREAM_PREFIX: &str = "/_stream";
 
 /// The suffix of the folder that holds a mount's HLS segments.
 pub const HLS_FOLDER: &str = ".hls";
 
-/// The mount's name as a URL's path.
+/// The mount's name as a percent-encoded URL path.
 #[must_use]
 pub fn url_path(mount: &MountName) -> String {
     encoded_path(mount.as_str())
@@ -25,6 +25,6 @@ pub fn encoded_path(path: &str) -> String {
 /// The folder of a mount's segments, relative to its playlist.
 #[must_use]
 pub fn hls_folder_uri(mount: &MountName) -> String {
-    // With a colon it would be a URL with a scheme.
+    // An unescaped colon would make the relative URL parse as a scheme.
     url_path(mount).rsplit('/').next().unwrap_or_default().replace(':', "%3A") + HLS_FOLDER
 }

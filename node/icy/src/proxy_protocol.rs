@@ -1,4 +1,5 @@
-//! HAProxy's PROXY protocol, versions 1 and 2: whom a connection is for, said before its first byte.
+//! HAProxy's PROXY protocol, versions 1 and 2. A proxy sends the client's address in a header at the start of the
+//! connection.
 
 use std::net::SocketAddr;
 
@@ -7,25 +8,26 @@ use ppp::{PartialResult, v1, v2};
 use crate::forwarded::Client;
 
 const V1_PREFIX: &[u8] = b"PROXY ";
-/// The longest header that is waited for: version 1 has 107 bytes, version 2 some hundred with all it may say of TLS.
+/// Maximum header size. Version 1 needs up to 107 bytes, and version 2 a few hundred with all TLS fields.
 const HEADER_BYTES_MAX: usize = 4 * 1024;
-/// Who came to this port of a proxy spoke TLS, though version 1 cannot say so.
+/// Clients that connected to this port of the proxy are assumed to use TLS, because version 1 has no TLS flag.
 const HTTPS_PORT: u16 = 443;
 
-/// What a connection begins with.
+/// The result of looking for a PROXY header at the start of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Preamble {
-    /// Read on.
+    /// More bytes are needed.
     Incomplete,
-    /// Something else.
+    /// The connection does not start with a PROXY header.
     None,
-    /// A header of so many bytes; without a client where the proxy asks for itself.
+    /// The header's length in bytes, and the client. The proxy's own connections, such as health checks, have no
+    /// client.
     Header(usize, Option<Client>),
-    /// A damaged one.
+    /// The header is malformed or too long.
     Bad,
 }
 
-/// Looks at the first bytes of a trusted proxy's connection.
+/// Parses the first bytes of a connection from a trusted proxy.
 #[must_use]
 pub fn preamble(bytes: &[u8]) -> Preamble {
     let begins = |with: &[u8]| bytes.iter().zip(with).all(|(one, other)| one == other);
@@ -86,3 +88,5 @@ mod tests {
         assert_eq!((preamble(b"PUT /a"), preamble(b"PROXY TCP4 a b\r\n")), (Preamble::None, Preamble::Bad));
     }
 }
+
+//~ text>parse_v1 binary>parse_v2 more>tlvs both_versions_however_they_come>both_versions_are_parsed_incrementally

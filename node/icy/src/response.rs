@@ -1,4 +1,4 @@
-//! What is asked of another station's server, and what it says: HTTP, or SHOUTcast's `ICY 200 OK`.
+//! Builds requests to other servers and parses their responses, in HTTP or SHOUTcast's `ICY 200 OK` form.
 
 use std::collections::BTreeMap;
 
@@ -11,35 +11,36 @@ use crate::{
     target::percent_decode,
 };
 
-/// What SHOUTcast begins with in place of a version.
+/// SHOUTcast's status line starts with this instead of an HTTP version.
 const ICY: &[u8] = b"ICY ";
-/// As which it is read.
+/// Replaces [`ICY`] before the response is parsed as HTTP.
 const ICY_AS: &[u8] = b"HTTP/1.0 ";
-/// What says how the stream is framed, or is meant for people at the server's page, says nothing of the programme.
+/// `icy-*` headers that do not describe the programme: framing details, and notices for people who open the stream in a
+/// browser.
 const NOT_ICE: [&str; 4] = ["metaint", "notice1", "notice2", "reset"];
 const BEFORE_URL: &[u8] = b"';StreamUrl='";
 const BEFORE_TITLE: &[u8] = b"StreamTitle='";
 
-/// What the bytes read so far are.
+/// The result of parsing the response bytes received so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AnswerHead {
-    /// Read on.
+    /// More bytes are needed.
     Incomplete,
-    /// A whole head.
+    /// The head is complete.
     Whole {
-        /// The head.
+        /// The parsed head.
         answer: ForeignAnswer,
-        /// Where the body starts in the bytes given.
+        /// Offset of the body in the input.
         body_offset: usize,
     },
-    /// No answer of HTTP's.
+    /// The input is not an HTTP or ICY response, or its head is too long.
     Bad,
 }
 
-/// The head of an answer.
+/// The status and headers of a response from another server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ForeignAnswer {
-    /// The status.
+    /// The HTTP status code.
     pub status: u16,
     /// The headers in order, names in lower case, values trimmed.
     pub headers: Vec<(String, String)>,
@@ -52,31 +53,31 @@ impl ForeignAnswer {
         first(&self.headers, name)
     }
 
-    /// The MIME type without parameters, in lower case; empty where there is none.
+    /// The MIME type in lower case, without parameters. Empty if the header is missing.
     #[must_use]
     pub fn content_type(&self) -> String {
         mime_type(&self.headers).unwrap_or_default()
     }
 
-    /// Whether the body comes in chunks.
+    /// Whether the body uses chunked transfer coding.
     #[must_use]
     pub fn is_chunked(&self) -> bool {
         self.header("transfer-encoding").is_some_and(|coding| coding.eq_ignore_ascii_case("chunked"))
     }
 
-    /// The body's length in bytes, where one is said.
+    /// The `Content-Length` in bytes, if present.
     #[must_use]
     pub fn content_length(&self) -> Option<u64> {
         self.header("content-length").and_then(|v| v.parse().ok())
     }
 
-    /// How many bytes of sound are between two titles; `None` where titles do not come so.
+    /// The number of audio bytes between two metadata blocks, or `None` if the stream has no inline titles.
     #[must_use]
     pub fn metaint_bytes(&self) -> Option<usize> {
         self.header("icy-metaint").and_then(|v| v.parse().ok()).filter(|bytes| *bytes > 0)
     }
 
-    /// What the station says of the stream, as [`crate::head::RequestHead::ice`] gives it of a source.
+    /// The stream information from the `ice-*` and `icy-*` headers, in the form of [`crate::head::RequestHead::ice`].
     #[must_use]
     pub fn ice(&self) -> BTreeMap<String, String> {
         let mut ice = ice_of(&self.headers);
@@ -85,7 +86,8 @@ impl ForeignAnswer {
     }
 }
 
-/// Reads an answer's head from the start of a connection's bytes: leniently, since many a radio's server was written by hand.
+/// Parses a response head from the start of a connection's bytes. Lenient, because many radio servers do not follow the
+/// standard.
 #[must_use]
 pub fn parse_answer(bytes: &[u8]) -> AnswerHead {
     let window = bytes.get(..MAX_HEAD_BYTES).unwrap_or(bytes);
@@ -120,7 +122,7 @@ pub fn parse_answer(bytes: &[u8]) -> AnswerHead {
     }
 }
 
-/// The request for what is at a URL, titles included.
+/// Builds a GET request for `url` that asks for inline titles.
 #[must_use]
 pub fn request(url: &Url) -> String {
     let target = &url[Position::BeforePath..Position::AfterQuery];
@@ -133,7 +135,7 @@ pub fn request(url: &Url) -> String {
     )
 }
 
-/// A whole POST to a URL.
+/// Builds a complete POST request, including the body.
 #[must_use]
 pub fn post_request(url: &Url, content_type: &str, body: &str) -> String {
     let (target, host) =
@@ -147,7 +149,7 @@ pub fn post_request(url: &Url, content_type: &str, body: &str) -> String {
     )
 }
 
-/// User and password of the URL, for the header.
+/// The `Authorization` value for the credentials in the URL, if it has any.
 fn authorization(url: &Url) -> Option<String> {
     if url.username().is_empty() && url.password().is_none() {
         return None;
@@ -156,14 +158,15 @@ fn authorization(url: &Url) -> Option<String> {
     Some(basic_authorization(plain(url.username()), plain(url.password().unwrap_or_default())))
 }
 
-/// The title in a block of ICY metadata (`StreamTitle='…';StreamUrl='…';`), in whatever charset; `None` where it says none.
+/// Extracts the title from an ICY metadata block (`StreamTitle='…';StreamUrl='…';`) in any charset.
+/// Returns `None` if the block has no `StreamTitle`.
 #[must_use]
 pub fn title_of(block: &[u8], charset: Option<&str>) -> Option<Title> {
     let find = |text: &[u8], what: &[u8]| text.windows(what.len()).position(|there| there == what);
     let from = find(block, BEFORE_TITLE)? + BEFORE_TITLE.len();
     let rest = block.get(from..)?;
     let rest = rest.split(|byte| *byte == 0).next().unwrap_or_default();
-    // A title may have `';` in it, and the last one ends the URL where there is one.
+    // A title may contain `';`. It ends at the next field if there is one, and otherwise at the last `';`.
     let end = find(rest, b"';Stream").or_else(|| rest.windows(2).rposition(|there| there == b"';"));
     let (title, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
     let url = after.strip_prefix(BEFORE_URL).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
@@ -225,3 +228,5 @@ mod tests {
         assert_eq!(title(b"StreamUrl='x';"), None);
     }
 }
+
+//~ ICY_AS>ICY_REPLACEMENT NOT_ICE>IGNORED_ICY_HEADERS BEFORE_URL>URL_PREFIX BEFORE_TITLE>TITLE_PREFIX AnswerHead>ResponseHeadResult Whole>Complete ForeignAnswer>ResponseHead parse_answer>parse_response answer>response room>header_slots title_of>parse_title what>needle there>window usual>fallback whole>parse_complete answers_of_each_kind>http_and_icy_responses_are_parsed

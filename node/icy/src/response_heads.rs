@@ -1,4 +1,4 @@
-//! The heads of answers that are written by hand, as Icecast writes them.
+//! Builds HTTP/1.0 responses in the form that Icecast sends them.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -9,39 +9,40 @@ use crate::{
     media_type::{self, SANDBOX_HEADERS},
 };
 
-/// Bytes of audio between two titles; what Icecast uses, and some players know nothing else.
+/// Bytes of audio between two metadata blocks. This is Icecast's value, and some players support no other.
 pub const METAINT_BYTES: u32 = 16_000;
-/// The longest value of a header that is written, in bytes: players read lines into small buffers.
+/// Maximum length of a response header value, because players read lines into small buffers.
 const MAX_VALUE_BYTES: usize = 512;
-/// When a listener may try again after 503, in seconds.
+/// The `Retry-After` value of a 503 response, in seconds.
 pub const RETRY_AFTER_S: u32 = 5;
 /// The name in `Server`.
 const SERVER: &str = "autoradio";
 
-/// The answer to a source that waits for it (`Expect: 100-continue`), as Icecast writes it: both at once.
+/// The response to a source that sent `Expect: 100-continue`. Like Icecast, it sends the 100 and the 200 together.
 pub const SOURCE_CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\nContent-Length: 0\r\n\r\nHTTP/1.0 200 OK\r\n\r\n";
-/// The answer to a source that does not wait.
+/// The response to a source that did not send `Expect: 100-continue`.
 pub const SOURCE_OK: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n";
 
-/// What a listener's answer is made of.
+/// The inputs of [`listener_head`].
 #[derive(Clone, Copy, Debug)]
 pub struct ListenerAnswer<'a> {
-    /// The time, as in HTTP's `Date`.
+    /// The value of the `Date` header.
     pub date: &'a str,
     /// The media type that the source announced. It is served only if it is on the allow-list.
     pub content_type: &'a str,
-    /// What the source said of itself ([`crate::head::RequestHead::ice`]).
+    /// The source's stream information ([`crate::head::RequestHead::ice`]).
     pub ice: &'a BTreeMap<String, String>,
     /// The mount's settings.
     pub mount: &'a Mount,
-    /// Whether titles are in the stream, each [`METAINT_BYTES`].
+    /// Whether the stream carries a metadata block after every [`METAINT_BYTES`] of audio.
     pub icy_metadata: bool,
-    /// The bit rate as measured, for where the source says none; 0 while it is unknown.
+    /// The measured bit rate, used if the source announced none. 0 while unknown.
     pub bitrate_bits_per_s: u64,
 }
 
-/// The head of a listener's answer. Always 200 and without a length, also to `Range: bytes=0-`: so does Icecast, and
-/// players expect it of a live stream. The same head answers HEAD.
+/// Builds the response head for a listener's GET or HEAD request. The status is always 200 and there is no length, even
+/// for
+/// `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
 #[must_use]
 pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
     let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
@@ -73,16 +74,17 @@ pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
     out.into_bytes()
 }
 
-/// The lines that keep proxies and browsers from keeping a stream, and let pages of other sites play it.
+/// Header lines that disable caching in proxies and browsers, and allow cross-origin playback.
 const NOT_CACHED: &str = "Cache-Control: no-cache, no-store\r\nExpires: Mon, 26 Jul 1997 05:00:00 GMT\r\nPragma: no-cache\r\n\
                           Access-Control-Allow-Origin: *\r\n";
 
-/// What a script of another site's page may read of a listener's answer. Without the distance between titles it takes them for
-/// sound, and plays clicks.
+/// Lets cross-origin scripts read the `icy-*` headers. A script that cannot read `icy-metaint` decodes the metadata as
+/// audio,
+/// which causes clicks.
 const SHOWN_TO_SCRIPTS: &str = "Access-Control-Expose-Headers: icy-br, icy-description, icy-genre, icy-metaint, icy-name, \
                                 icy-pub, icy-url\r\n";
 
-/// A stream's bit rate: the number that its source says, else the measured one.
+/// A stream's bit rate as announced by its source, or else as measured.
 pub fn bitrate_kbit_per_s(ice: &BTreeMap<String, String>, measured_bits_per_s: u64) -> Option<u64> {
     let said = [ice.get("bitrate").cloned(), audio_info(ice, "bitrate")].into_iter().flatten();
     said.filter_map(|said| said.parse().ok())
@@ -100,7 +102,7 @@ fn audio_info(ice: &BTreeMap<String, String>, wanted: &str) -> Option<String> {
     })
 }
 
-/// A value for a header: one line, no control characters, bounded.
+/// Sanitizes a header value: removes control characters and truncates it to [`MAX_VALUE_BYTES`].
 fn clean(value: &str) -> Cow<'_, str> {
     if value.len() <= MAX_VALUE_BYTES && value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
         return value.trim_ascii().into();
@@ -117,9 +119,9 @@ pub enum Refuse {
     MountInUse,
     /// 404: no such mount.
     UnknownMount,
-    /// 404: the mount exists, and nobody sends.
+    /// 404: the mount exists but has no source.
     SilentMount,
-    /// 503: full, stopping, or no quorum to claim the mount with; with the reason.
+    /// 503, with a reason: the node is full, is stopping, or has no quorum to claim the mount.
     Busy(String),
     /// Anything else, with its status (400 to 599) and reason.
     Other(u16, String),
@@ -138,7 +140,7 @@ impl Refuse {
         }
     }
 
-    /// What people read.
+    /// The message for the response body.
     #[must_use]
     pub fn text(&self) -> String {
         match self {
@@ -151,10 +153,10 @@ impl Refuse {
     }
 }
 
-/// A whole refusal; the connection is closed after it. `with_body` is false for HEAD.
+/// Builds a complete error response. The caller closes the connection after it. `with_body` is false for HEAD.
 #[must_use]
 pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Vec<u8> {
-    // Encoders show the reason phrase to people, so it says what Icecast's says.
+    // Encoders show the reason phrase to their users, so it matches Icecast's.
     let phrase = if *refuse == Refuse::MountInUse { "Mountpoint in use" } else { reason_phrase(refuse.status()) };
     let extra = match refuse {
         Refuse::Unauthorized => format!("WWW-Authenticate: Basic realm=\"{SERVER}\"\r\n"),
@@ -173,7 +175,7 @@ pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Vec<u8> {
     )
 }
 
-/// The answer to libshout's `GET /admin/!POKE`: a 400, as Icecast gives it.
+/// The response to libshout's `GET /admin/!POKE`: a 400, as in Icecast.
 #[must_use]
 pub fn poke(date: &str) -> Vec<u8> {
     refusal(&Refuse::Other(400, "unknown admin command".into()), date, true)
@@ -181,7 +183,7 @@ pub fn poke(date: &str) -> Vec<u8> {
 
 const ALLOW: &str = "GET, HEAD, PUT, SOURCE, OPTIONS";
 
-/// The answer to OPTIONS: what is served, also to pages of other sites (CORS).
+/// The response to OPTIONS, including CORS preflight requests.
 #[must_use]
 pub fn options(date: &str) -> Vec<u8> {
     let extra = format!(
@@ -192,16 +194,16 @@ pub fn options(date: &str) -> Vec<u8> {
     whole(200, "OK", date, &extra, "text/plain; charset=utf-8", "", true)
 }
 
-/// Icecast's answer to a title that was taken.
+/// Icecast's response to a successful title update.
 #[must_use]
 pub fn metadata(message: &str, date: &str) -> Vec<u8> {
     document(date, crate::xml::XML, &crate::xml::response(message, true), true)
 }
 
-/// What [`metadata`] says of a title that was taken.
+/// The message that [`metadata`] returns for a successful title update.
 pub const METADATA_TAKEN: &str = "Metadata update successful";
 
-/// Sends a listener to another node. 302, which is all that Icecast's relays and old players follow.
+/// Redirects a listener to another node. Uses 302, the only redirect that Icecast's relays and old players follow.
 #[must_use]
 pub fn redirect(location: &str, date: &str, with_body: bool) -> Vec<u8> {
     let location = clean(location);
@@ -217,15 +219,15 @@ pub fn redirect(location: &str, date: &str, with_body: bool) -> Vec<u8> {
     )
 }
 
-/// Sends a source elsewhere, with its method (RFC 9110 §15.4.8).
+/// Redirects a source with 307, which preserves the request method (RFC 9110 §15.4.8).
 #[must_use]
 pub fn redirect_source(location: &str, date: &str) -> Vec<u8> {
-    let body = "Sources go to Icecast's port. An encoder that follows no redirect sends there, or here with /_stream before its mount.\n";
+    let body = "Sources must connect to Icecast's port. If your encoder does not follow redirects, use that port, or put /_stream before the mount name.\n";
     let location = format!("Location: {}\r\n", clean(location));
     whole(307, "Temporary Redirect", date, &location, "text/plain; charset=utf-8", body, true)
 }
 
-/// Any small whole answer with a body, e.g. a playlist; `with_body` is false for HEAD.
+/// Builds a complete 200 response with a small body, such as a playlist. `with_body` is false for HEAD.
 #[must_use]
 pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> Vec<u8> {
     whole(200, "OK", date, "", content_type, body, with_body)
@@ -234,16 +236,18 @@ pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> 
 /// How long a cache may keep a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caching {
-    /// Not at all.
+    /// The response must not be cached.
     Never,
-    /// For a second: a live playlist.
+    /// For one second. Used for live playlists.
     Briefly,
-    /// For a day, without revalidation: its URL contains its checksum.
+    /// For a day, without revalidation. Used where the URL contains a checksum of the content.
     Immutable,
 }
 
-/// The head of an answer whose connection ends with it; without a length, one that goes on. `is_private` keeps the response to a
-/// request with credentials out of shared caches: a proxy in front of the node may be checking them.
+/// Builds the head of a 200 response that closes the connection. Without `length_bytes`, the body is streamed.
+/// `is_private` keeps the response to a request with credentials out of shared caches, because a proxy in front of the
+/// node may be
+/// checking those credentials.
 #[must_use]
 pub fn head_of_file(
     date: &str,
@@ -256,12 +260,12 @@ pub fn head_of_file(
     let scope = if is_private { "Cache-Control: private, " } else { "Cache-Control: public, " };
     // The CORS header does not depend on the request, so no response needs `Vary`.
     let [first, second] = match caching {
-        // nginx would hold a stream back until its buffer is full. It caches nothing that has this header.
+        // Without this header nginx delays a stream until its buffer is full. The header also disables nginx's cache.
         Caching::Never => ["X-Accel-Buffering: no\r\n", NOT_CACHED],
         Caching::Briefly => [scope, "max-age=1\r\nAccess-Control-Allow-Origin: *\r\n"],
         Caching::Immutable => [scope, "max-age=86400, immutable\r\nAccess-Control-Allow-Origin: *\r\n"],
     };
-    // ffmpeg knows `close` in small letters only.
+    // ffmpeg recognizes `close` only in lower case.
     #[rustfmt::skip]
     let pieces = [
         "HTTP/1.0 200 OK\r\nServer: ", SERVER, "\r\nConnection: close\r\nDate: ", date, "\r\nContent-Type: ", content_type, "\r\n", &length,
@@ -303,3 +307,5 @@ fn reason_phrase(status: u16) -> &'static str {
 
 #[cfg(test)]
 mod tests;
+
+//~ ListenerAnswer>ListenerResponse answer>response said>announced SHOWN_TO_SCRIPTS>EXPOSE_HEADERS NOT_CACHED>NO_CACHE_HEADERS Refuse>RefusalReason SilentMount>NoSource METADATA_TAKEN>METADATA_UPDATED head_of_file>file_head whole>full_response pieces>parts

@@ -1,6 +1,8 @@
-//! What a node and a sender that numbers its frames (`radioctl send`) say to each other, beside the frames.
+//! Control messages between a node and a sender (`radioctl send`), which is a source that numbers its frames.
 //!
-//! The sender asks as a source does, for another protocol. After the 101 it sends frames, and the node [`Report`]s, one line of JSON each.
+//! The sender makes a source request with an `Upgrade` header. After the 101 response the sender writes frames, and the
+//! node writes
+//! [`Report`]s, one line of JSON each.
 
 use std::{collections::BTreeMap, fmt::Write, net::SocketAddr};
 
@@ -12,18 +14,20 @@ use crate::{
     paths::{STREAM_PREFIX, url_path},
 };
 
-/// How often a node reports, in milliseconds: a machine that lost its power says nothing else.
+/// Interval between reports. Missing reports are the only sign that a node has lost power.
 pub const REPORT_EVERY_MS: u64 = 100;
-/// A longer line is no report.
+/// Maximum length of a report line.
 pub const REPORT_BYTES_MAX: usize = 16 * 1024;
-/// The answer to a sender that is let in.
+/// The response to an accepted sender.
 pub const SWITCHED: &[u8] =
     b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: autoradio-send/1\r\n\r\n";
-/// Addresses that a sender is told of: more than a majority of voters can lose, of both families.
+/// Maximum number of node addresses in a report. In IPv4 and IPv6, this covers more nodes than a cluster can lose while
+/// keeping its majority.
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
-/// Details of a sender's request, as tokens in `Autoradio-Options`. An earlier sender sends none, and is treated as a file.
+/// Details of a sender's request, as tokens in `Autoradio-Options`. Older senders omit the header, and their input is
+/// treated as a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderOptions {
     /// The input is live, so audio that another programme has covered is dropped.
@@ -51,27 +55,27 @@ impl SenderOptions {
     }
 }
 
-/// What a sender asks for.
+/// A sender's request to publish to a mount.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
-    /// The mount.
+    /// The mount to publish to.
     pub mount: &'a MountName,
-    /// What the node is called.
+    /// The value of the `Host` header.
     pub host: &'a str,
     /// User and password.
     pub login: (&'a str, &'a str),
-    /// Who it is.
+    /// The sender's id and the number of this connection.
     pub sender: SenderTurn,
-    /// How the node is to treat it.
+    /// How the node should treat this sender.
     pub options: SenderOptions,
     /// The stream's MIME type.
     pub content_type: &'a str,
-    /// What the encoder says of itself, as [`RequestHead::ice`] has it.
+    /// The encoder's stream information, in the form of [`RequestHead::ice`].
     pub ice: &'a BTreeMap<String, String>,
 }
 
 impl Request<'_> {
-    /// Its head.
+    /// Formats the request head.
     #[must_use]
     pub fn head(&self) -> String {
         let clean = |text| bounded_text(text, MAX_ICE_VALUE_BYTES);
@@ -96,7 +100,7 @@ impl Request<'_> {
     }
 }
 
-/// The head of a request that only tries a login: a title without a song.
+/// Builds a request that only checks credentials: a metadata update without a song.
 #[must_use]
 pub fn login_check(mount: &MountName, host: &str, (user, password): (&str, &str)) -> String {
     let query = url::form_urlencoded::Serializer::new(String::new()).append_pair("mount", mount.as_str()).finish();
@@ -104,7 +108,7 @@ pub fn login_check(mount: &MountName, host: &str, (user, password): (&str, &str)
     format!("GET /admin/metadata?mode=updinfo&{query} HTTP/1.0\r\nHost: {host}\r\nAuthorization: {login}\r\n\r\n")
 }
 
-/// Who a source is, if it numbers its frames.
+/// The sender's id and connection number, or `None` if the request is from an ordinary source.
 #[must_use]
 pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
     let (id, turn) =
@@ -112,30 +116,31 @@ pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
     Some(SenderTurn { id: u64::from_str_radix(id, 16).ok()?, turn: turn.parse().ok()? })
 }
 
-/// What a node tells a sender. Versions meet here: what is not said has its default.
+/// A node's progress report to a sender. Missing fields have their defaults, so that different versions interoperate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// The number of the first piece that the node lacks. In the first report: by its log, and `None` where that has nothing of this
-    /// sender.
+    /// The sequence number of the first chunk that the node lacks. The first report takes it from the mount log, and
+    /// has `None` if the
+    /// log holds nothing from this sender.
     #[serde(skip_serializing_if = "is_default")]
     pub next: Option<u64>,
-    /// What is below this number came while another source was heard, and is never to be sent again.
+    /// Chunks below this number arrived while another source was on air, and must not be sent again.
     #[serde(skip_serializing_if = "is_default")]
     pub passed: u64,
-    /// Whether another source is heard now.
+    /// Whether another source is on air.
     #[serde(skip_serializing_if = "is_default")]
     pub waits: bool,
-    /// Whether the node may be cut off from a majority ([`should_be_left`]).
+    /// Whether the node may be cut off from the majority, so that the sender should move to another node.
     #[serde(skip_serializing_if = "is_default")]
     pub alone: bool,
     /// The node's name, in the first report.
     #[serde(skip_serializing_if = "is_default")]
     pub node: String,
-    /// Where the sender can go on, best first; now and then.
+    /// The nodes that the sender can fail over to, best first. Only some reports include them.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes: Vec<Address>,
-    /// In the last report, why the sender is not to come back.
+    /// Set in the last report if the sender must not reconnect, with the reason.
     #[serde(skip_serializing_if = "is_default")]
     pub refused: String,
 }
@@ -145,32 +150,33 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl Report {
-    /// As it is sent.
+    /// Serializes the report as one line of JSON, including the newline.
     #[must_use]
     pub fn line(&self) -> Vec<u8> {
-        let mut line = serde_json::to_vec(self).expect("a report is plain data");
+        let mut line = serde_json::to_vec(self).expect("a report always serializes to JSON");
         line.push(b'\n');
         line
     }
 
-    /// From a line.
+    /// Parses one line of JSON. Returns `None` if it is not a valid report.
     #[must_use]
     pub fn of_line(line: &[u8]) -> Option<Self> {
         serde_json::from_slice(line).ok()
     }
 }
 
-/// Where a node takes sources. An address, since names are served by the very nodes that may be dead.
+/// Where a node accepts sources. Includes the IP address, because the nodes that serve DNS may be the ones that are
+/// down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {
-    /// What it is called, also by its certificate.
+    /// The host name, which is also checked against the node's certificate.
     pub host: String,
-    /// What is connected to.
+    /// The socket address to connect to.
     pub at: SocketAddr,
 }
 
 impl Address {
-    /// What it is called in `Host`.
+    /// The host as written in a `Host` header, with an IPv6 address in brackets.
     #[must_use]
     pub fn authority(&self) -> String {
         if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() }
@@ -209,3 +215,5 @@ mod tests {
         assert_eq!(Report::of_line(br#"{"next":0,"later":[1]}"#), Some(report));
     }
 }
+
+//~ REPORT_EVERY_MS>REPORT_INTERVAL_MS SWITCHED>SWITCHING_PROTOCOLS of>from_head of_line>from_line _is_a_string>_infallible a_senders_request_is_a_sources_that_is_never_redirected>sender_request_is_a_source_request_on_the_stream_path reports_are_short_and_bear_what_later_versions_add>reports_omit_defaults_and_ignore_unknown_fields

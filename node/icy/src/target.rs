@@ -4,7 +4,7 @@ use encoding_rs::Encoding;
 
 use crate::charset::{self, to_text};
 
-/// Most parameters that are read from a query; metadata needs at most six, the rest is noise or an attack.
+/// Maximum number of query parameters read. Further ones are ignored. A metadata update needs at most six.
 pub const MAX_QUERY_PARAMETERS: usize = 64;
 
 /// A decoded target.
@@ -14,16 +14,16 @@ pub(crate) struct Target {
     pub(crate) query: Vec<(String, String)>,
 }
 
-/// Takes a raw target apart. Accepts the origin form (`/a?b`), the absolute form (`http://host/a`) and `*`.
+/// Splits and decodes a request target. Accepts the origin form (`/a?b`), the absolute form (`http://host/a`) and `*`.
 ///
 /// # Errors
-/// What is wrong, as a short sentence for the client.
+/// The target is invalid. The error is a short message for the client.
 pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Result<Target, &'static str> {
     if raw == b"*" {
         return Ok(Target { path: "*".into(), query: Vec::new() });
     }
     let raw = origin_form(raw)?;
-    // A fragment never belongs on the wire; some hand-written clients send it all the same.
+    // Clients must not send a fragment, but some do.
     let raw = raw.split(|b| *b == b'#').next().unwrap_or_default();
     let (path, query) = match raw.iter().position(|b| *b == b'?') {
         Some(at) => (raw.get(..at).unwrap_or_default(), raw.get(at + 1..).unwrap_or_default()),
@@ -37,7 +37,7 @@ pub(crate) fn parse_target(raw: &[u8], usual: Option<&'static Encoding>) -> Resu
     Ok(Target { path, query: if query.is_empty() { Vec::new() } else { parse_query(query, usual) } })
 }
 
-/// Cuts `http://host` off, if it is there (RFC 9112 §3.2.2: servers must take the absolute form).
+/// Strips a leading `http://host`. Servers must accept the absolute form (RFC 9112 §3.2.2).
 fn origin_form(raw: &[u8]) -> Result<&[u8], &'static str> {
     if raw.first() == Some(&b'/') {
         return Ok(raw);
@@ -54,35 +54,30 @@ fn origin_form(raw: &[u8]) -> Result<&[u8], &'static str> {
     Err("the request target must be a path that starts with /")
 }
 
-/// Undoes `%XX`. `None` for a `%` without two hex digits.
+/// Decodes `%XX` escapes. Returns `None` if a `%` is not followed by two hex digits.
 pub fn percent_decode(raw: &[u8]) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(raw.len());
-    let mut bytes = raw.iter();
-    while let Some(byte) = bytes.next() {
-        out.push(if *byte == b'%' { hex(*bytes.next()?)? << 4 | hex(*bytes.next()?)? } else { *byte });
-    }
-    Some(out)
+    // The library keeps invalid escapes as they are, so they are rejected here.
+    let starts_with_hex_pair = |rest: &[u8]| rest.get(..2).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit));
+    let is_valid = raw.split(|byte| *byte == b'%').skip(1).all(starts_with_hex_pair);
+    is_valid.then(|| percent_encoding::percent_decode(raw).collect())
 }
 
-/// Writes all bytes as `%XX` but letters, digits and those that stay `plain`.
+/// Percent-encodes every byte except ASCII letters, digits and the ASCII characters in `plain`.
 pub fn percent_encode(text: &str, plain: &[u8]) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || plain.contains(&byte) {
             out.push(char::from(byte));
         } else {
-            out.push_str(&format!("%{byte:02X}"));
+            out.push_str(percent_encoding::percent_encode_byte(byte));
         }
     }
     out
 }
 
-fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|v| u8::try_from(v).ok())
-}
-
-/// Splits a query at `&`, undoes `+` and `%XX`. A broken `%` stays as it is: titles with a bare per cent sign come
-/// from encoders that do not escape. The parameter `charset` decides how bytes that are not UTF-8 are read.
+/// Splits a query at `&` and decodes `+` and `%XX`. An invalid escape is kept as it is, because some encoders send
+/// titles with a
+/// bare `%`. The `charset` parameter selects the charset of titles that are not UTF-8.
 fn parse_query(raw: &[u8], usual: Option<&'static Encoding>) -> Vec<(String, String)> {
     let pairs: Vec<(Vec<u8>, Vec<u8>)> = raw
         .split(|b| *b == b'&')
@@ -96,7 +91,7 @@ fn parse_query(raw: &[u8], usual: Option<&'static Encoding>) -> Vec<(String, Str
         .collect();
     let said = pairs.iter().find(|(name, _)| name == b"charset").and_then(|(_, value)| charset::named(value));
     let is_title = |name: &[u8]| matches!(name, b"song" | b"artist" | b"title");
-    // Artist and title together tell more of their charset than each alone.
+    // Charset detection is more reliable on artist and title together.
     let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
     let of_title = charset::of(&words.join(&b' '), said, usual);
     let text = |name, value| match is_title(name) {
@@ -107,17 +102,8 @@ fn parse_query(raw: &[u8], usual: Option<&'static Encoding>) -> Vec<(String, Str
 }
 
 fn decode_form(raw: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(raw.len());
-    let mut at = 0;
-    while let Some(byte) = raw.get(at) {
-        let escaped = match (byte, raw.get(at + 1), raw.get(at + 2)) {
-            (b'%', Some(high), Some(low)) => hex(*high).zip(hex(*low)).map(|(high, low)| high << 4 | low),
-            _ => None,
-        };
-        out.push(escaped.unwrap_or(if *byte == b'+' { b' ' } else { *byte }));
-        at += if escaped.is_some() { 3 } else { 1 };
-    }
-    out
+    let with_spaces: Vec<u8> = raw.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
+    percent_encoding::percent_decode(&with_spaces).collect()
 }
 
 #[cfg(test)]
@@ -141,7 +127,7 @@ mod tests {
         assert_eq!(ok("/a?charset=ISO-8859-1&song=%C3%A9").1[1].1, "é", "UTF-8 is tried first");
         assert_eq!(ok("/a?charset=KOI8-R&song=%ee%cf%cb%d4%c0%d2%ce").1[1].1, "Ноктюрн");
         assert_eq!(ok("/a?charset=utf-8&song=%d0%9d%d0%be").1[1].1, "Но");
-        assert_eq!(ok("/a?song=%cd%ee%ea%f2%fe%f0%ed").1[0].1, "Ноктюрн", "and nobody says so");
+        assert_eq!(ok("/a?song=%cd%ee%ea%f2%fe%f0%ed").1[0].1, "Ноктюрн", "an undeclared charset is guessed");
         assert_eq!(ok("/a?song=Sch%f6n%20%93%e9t%e9%94").1[0].1, "Schön “été”");
         assert_eq!(ok("/a?flag&song=").1, vec![("flag".into(), String::new()), ("song".into(), String::new())]);
     }
@@ -168,3 +154,5 @@ mod tests {
         }
     }
 }
+
+//~ usual>fallback said>declared piece>pair of_title>title_charset

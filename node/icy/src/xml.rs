@@ -1,4 +1,4 @@
-//! XML as panels expect it: on one line, since some read it with regular expressions.
+//! Writes XML for hosting panels. A document is a single line, because some panels parse it with regular expressions.
 
 use std::fmt::Display;
 
@@ -8,14 +8,14 @@ use quick_xml::escape::{escape, partial_escape};
 pub struct Xml(String);
 
 impl Xml {
-    /// A whole document with this root.
+    /// Builds a document with this root element, whose content `fill` writes.
     pub fn document(root: &str, fill: impl FnOnce(&mut Self)) -> String {
         let mut xml = Self("<?xml version=\"1.0\"?>\n".into());
         xml.element(root, None, fill);
         xml.0 + "\n"
     }
 
-    /// An element with an optional attribute, whose content `fill` writes.
+    /// Writes an element with an optional attribute. `fill` writes the content.
     pub fn element(&mut self, name: &str, attribute: Option<(&str, &str)>, fill: impl FnOnce(&mut Self)) {
         let attribute = attribute.map(|(key, value)| format!(" {key}=\"{}\"", escape(allowed(value))));
         self.0.extend(["<", name, attribute.as_deref().unwrap_or_default(), ">"]);
@@ -23,21 +23,21 @@ impl Xml {
         self.0.extend(["</", name, ">"]);
     }
 
-    /// An element with nothing but text.
+    /// Writes an element that contains only text.
     pub fn text(&mut self, name: &str, value: impl Display) {
         self.element(name, None, |xml| xml.0.push_str(&partial_escape(allowed(&value.to_string()))));
     }
 }
 
-/// Without the characters that XML has no way to write: one listener's `User-Agent` must not break the page.
+/// Removes characters that XML cannot represent, so that one listener's `User-Agent` cannot break the page.
 fn allowed(text: &str) -> String {
     text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), "")
 }
 
-/// The MIME type of the pages in XML.
+/// The `Content-Type` of XML responses.
 pub const XML: &str = "text/xml; charset=utf-8";
 
-/// The answer to a command that was carried out, or not.
+/// Icecast's `iceresponse` document, which reports whether an admin command succeeded.
 #[must_use]
 pub fn response(message: &str, is_done: bool) -> String {
     Xml::document("iceresponse", |xml| {
@@ -57,3 +57,5 @@ mod tests {
         assert!(page.ends_with("<a><b c=\"&quot;&amp;\"><d>&lt;/d&gt;é</d></b></a>\n"), "{page}");
     }
 }
+
+//~ allowed>strip_invalid_chars is_done>is_success no_text_becomes_markup>text_is_escaped

@@ -1,4 +1,4 @@
-//! From bytes to a [`RequestHead`].
+//! Parses bytes into a [`RequestHead`].
 
 use encoding_rs::Encoding;
 
@@ -10,22 +10,25 @@ use crate::{
 
 /// Empty lines that are skipped before the request line (RFC 9112 §2.2 asks for at least one).
 const MAX_LEADING_NEWLINES: usize = 4;
-/// The longest method; `PROPPATCH` and `SOURCE` are well within.
+/// Maximum length of a method. `PROPPATCH` and `SOURCE` fit easily.
 const MAX_METHOD_BYTES: usize = 24;
 
 type Refused = (u16, &'static str);
 
-/// Reads a head from the start of a connection's bytes. Pure and cheap enough to be called after each read.
+/// Parses a head from the start of a connection's bytes. Cheap enough to call after every read.
 ///
-/// Lenient: any method, `HTTP/1.0`, `HTTP/1.1` and `ICE/1.0`, bare line feeds, blanks inside the target (encoders
-/// that do not escape titles), no `Host`. Strict where two readers could disagree on where a message
-/// ends: blanks before a colon, bare carriage returns, NUL, two lengths, length and chunks, two hosts.
+/// Accepts any method, `HTTP/1.0`, `HTTP/1.1` and `ICE/1.0`, bare line feeds, a missing `Host`, and spaces in the
+/// target
+/// (some encoders do not escape titles).
+///
+/// Rejects anything that two parsers could interpret differently: spaces before a colon, bare carriage returns, NUL,
+/// conflicting lengths, a length together with chunked encoding, and duplicate `Host` headers.
 #[must_use]
 pub fn parse_head(bytes: &[u8]) -> HeadResult {
     parse_head_in(bytes, None)
 }
 
-/// As [`parse_head`], for a mount whose charset may be set: titles and names that are not UTF-8 are read in that.
+/// Like [`parse_head`], but decodes titles and names that are not UTF-8 in the mount's `charset`, if it has one.
 #[must_use]
 pub fn parse_head_in(bytes: &[u8], charset: Option<&str>) -> HeadResult {
     match read(bytes, charset.and_then(|name| charset::named(name.as_bytes()))) {
@@ -74,16 +77,16 @@ fn trimmed(text: String) -> String {
     if text.trim().len() == text.len() { text } else { text.trim().to_owned() }
 }
 
-/// Refuses what cannot become a request as early as it shows, e.g. a TLS hello on the plain port.
+/// Rejects non-HTTP input from its first bytes, such as a TLS ClientHello on the plain port.
 fn check_method_so_far(rest: &[u8]) -> Result<(), Refused> {
     let end = rest.iter().position(|b| *b == b' ');
     let method = rest.get(..end.unwrap_or(rest.len())).unwrap_or_default();
     if rest.first() == Some(&0x16) {
-        return Err((400, "TLS was spoken to a plain HTTP port; use http:// here"));
+        return Err((400, "TLS was sent to a plain HTTP port; use http:// here"));
     }
     let well_formed = method.iter().all(|b| is_token_byte(*b)) && !(end.is_some() && method.is_empty());
     if !well_formed || method.len() > MAX_METHOD_BYTES {
-        return Err((400, "this is not an HTTP request; sources must speak HTTP (PUT or SOURCE)"));
+        return Err((400, "this is not an HTTP request; sources must use HTTP (PUT or SOURCE)"));
     }
     Ok(())
 }
@@ -92,7 +95,7 @@ fn is_token_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
 }
 
-/// Splits `METHOD target VERSION`: the method ends at the first blank, the version starts after the last.
+/// Splits `METHOD target VERSION` at the first and last space, so the target may contain spaces.
 fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Refused> {
     if line.iter().any(|b| *b < 0x20 || *b == 0x7f) {
         return Err((400, "the request line has control characters"));
@@ -106,14 +109,14 @@ fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Refused> {
         b"HTTP/1.1" => Version::Http11,
         b"ICE/1.0" => Version::Ice10,
         other if other.starts_with(b"HTTP/") => {
-            return Err((505, "only HTTP/1.0, HTTP/1.1 and ICE/1.0 are spoken here"));
+            return Err((505, "only HTTP/1.0, HTTP/1.1 and ICE/1.0 are supported"));
         }
         _ => return Err(malformed),
     };
     Ok((method, target.trim_ascii(), version))
 }
 
-/// Refuses heads whose body's end two readers could place differently (RFC 9112 §6.3).
+/// Rejects heads in which the length of the body is ambiguous (RFC 9112 §6.3).
 fn check_framing(head: &RequestHead) -> Result<(), Refused> {
     let values = |name: &'static str| head.headers.iter().filter(move |(n, _)| n == name).map(|(_, v)| v.as_str());
     let mut lengths = values("content-length");
@@ -123,19 +126,19 @@ fn check_framing(head: &RequestHead) -> Result<(), Refused> {
             return Err((400, "Content-Length is not a number"));
         }
         if lengths.any(|other| other != length) {
-            return Err((400, "there are two different Content-Lengths"));
+            return Err((400, "the request has conflicting Content-Length headers"));
         }
     }
     let mut encodings = values("transfer-encoding");
     if let Some(encoding) = encodings.next() {
         if length.is_some() {
-            return Err((400, "there are both Content-Length and Transfer-Encoding"));
+            return Err((400, "the request has both Content-Length and Transfer-Encoding"));
         }
         if head.version != Version::Http11 {
             return Err((400, "Transfer-Encoding needs HTTP/1.1"));
         }
         if encodings.next().is_some() || !encoding.eq_ignore_ascii_case("chunked") {
-            return Err((501, "the only Transfer-Encoding known here is chunked"));
+            return Err((501, "the only supported Transfer-Encoding is chunked"));
         }
     }
     Ok(())
@@ -144,10 +147,12 @@ fn check_framing(head: &RequestHead) -> Result<(), Refused> {
 fn check_host(head: &RequestHead) -> Result<(), Refused> {
     let hosts = head.headers.iter().filter(|(n, _)| n == "host").count();
     if hosts > 1 {
-        return Err((400, "there are two Host headers"));
+        return Err((400, "the request has more than one Host header"));
     }
     if head.headers.iter().filter(|(n, _)| n == "authorization").count() > 1 {
-        return Err((400, "there are two Authorization headers"));
+        return Err((400, "the request has more than one Authorization header"));
     }
     Ok(())
 }
+
+//~ Refused>Rejection parse_head_in>parse_head_with_charset usual>fallback room>header_slots

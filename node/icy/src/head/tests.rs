@@ -1,6 +1,6 @@
 use super::*;
 
-/// Reads a head that must be whole, at every cut of its bytes too.
+/// Parses a complete head, and checks that every shorter prefix is reported as incomplete.
 pub(crate) fn whole(text: &str) -> RequestHead {
     let bytes = text.as_bytes();
     let HeadResult::Head { head, body_offset } = parse_head(bytes) else { panic!("{:?}: {text}", parse_head(bytes)) };
@@ -148,3 +148,5 @@ proptest::proptest! {
         }
     }
 }
+
+//~ whole>parse_complete room>at_limit a_put_of_ffmpeg_is_read>ffmpeg_put_is_parsed lenient_where_it_does_no_harm>harmless_deviations_are_accepted refused_where_readers_could_disagree>ambiguous_requests_are_rejected accept_is_understood>accept_header_is_matched

@@ -2,7 +2,7 @@ use super::*;
 
 const DATE: &str = "Tue, 24 Nov 2026 09:00:00 GMT";
 
-/// An answer as text; every line end is checked to be CRLF up to the body.
+/// Converts a response to text with LF line endings, after checking that every line of its head ends in CRLF.
 fn text(bytes: &[u8]) -> String {
     let text = String::from_utf8(bytes.to_vec()).unwrap();
     let (head, body) = text.split_once("\r\n\r\n").unwrap();
@@ -162,3 +162,5 @@ fn documents() {
     let head = text(&document(DATE, "audio/x-mpegurl", "http://x/\n", false));
     assert!(head.contains("Content-Length: 10\n") && head.ends_with("\n\n"));
 }
+
+//~ nobody_can_smuggle_lines_into_a_head>header_injection_is_prevented
