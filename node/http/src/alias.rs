@@ -1,4 +1,5 @@
-//! Other addresses of a mount: links of SHOUTcast's time, and those with a slash too many. A mount of just that name comes first.
+//! Alternative URLs of a mount: SHOUTcast-style links, and paths with extra slashes. A mount with the exact path takes
+//! precedence.
 
 use autoradio_icy::head::RequestHead;
 use autoradio_machine::{Catalog, Mount, MountName};
@@ -9,10 +10,10 @@ use crate::{
     route::{Route, route_among},
 };
 
-/// SHOUTcast's pages for everybody.
+/// SHOUTcast's public pages.
 pub const SHOUTCAST_PAGES: [&str; 3] = ["/stats", "/7.html", "/currentsong"];
 
-/// What a request is for, among these mounts. Its path becomes the one that is meant.
+/// Routes a request, given the catalog's mounts. If the path is an alias, `head.path` becomes the canonical path.
 #[must_use]
 pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let route = |head: &RequestHead| route_among(head, &|mount| catalog.mounts.contains_key(mount));
@@ -58,7 +59,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     route(head)
 }
 
-/// The mount that a request in SHOUTcast's form means: by `mount=`, by `sid=`, else that of stream id 1.
+/// The mount that a SHOUTcast-style request selects with `mount=` or `sid=`. The default is stream id 1.
 #[must_use]
 pub fn meant(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
     match head.parameter("mount") {
@@ -67,7 +68,7 @@ pub fn meant(catalog: &Catalog, head: &RequestHead) -> Option<MountName> {
     }
 }
 
-/// The mount with this stream id. Where none has 1, that is the only mount, or the only one on air.
+/// The mount with this stream id. If no mount has id 1, that id selects the only mount, or the only mount on air.
 fn of_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
     let set = catalog.mounts.iter().find(|(_, mount)| mount.sid == Some(sid)).map(|(name, _)| name);
     let only = match (sid, catalog.mounts.len(), catalog.origins.len()) {
@@ -78,10 +79,10 @@ fn of_sid(catalog: &Catalog, sid: u32) -> Option<MountName> {
     set.or(only).cloned()
 }
 
-/// Refuses a stream id that another mount has.
+/// Checks that no other mount has this mount's stream id.
 ///
 /// # Errors
-/// Which one that is.
+/// Another mount has the id. The message names that mount.
 pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
@@ -142,3 +143,5 @@ mod tests {
         }
     }
 }
+
+//~ meant>selected_mount of_sid>mount_with_sid is_there>mount_exists found>resolved_mount old_links_lead_to_the_mount>shoutcast_links_resolve_to_the_mount

@@ -30,7 +30,7 @@ pub struct Config {
     pub max_clients: u32,
     /// Proxies whose `X-Forwarded-For` and PROXY headers are trusted.
     pub trusted_proxies: Vec<TrustedProxy>,
-    /// The connection limit of each kind.
+    /// The connection limits, by kind of connection.
     pub places: Places,
 }
 
@@ -76,3 +76,5 @@ pub struct Context {
     /// Restarts tasks that must run for as long as the node does.
     pub lasting: Lasting,
 }
+
+//~ places>connection_limits listener_places>listener_slots lasting>supervisor on_air>logs

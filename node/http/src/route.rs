@@ -1,4 +1,4 @@
-//! What a request is for.
+//! Maps a request to its handler.
 
 use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_icy::{head::RequestHead, paths::encoded_path, target::percent_encode};
@@ -7,7 +7,7 @@ use autoradio_text::Title;
 
 use crate::hls::rules as hls;
 
-/// The longest mount name, in bytes (as the store's validation has it).
+/// The maximum length of a mount name, in bytes. The store enforces the same limit.
 const MAX_MOUNT_BYTES: usize = 255;
 
 /// Marks a request for HLS or for the numbered stream that a node has redirected. Earlier versions ignore it.
@@ -21,14 +21,15 @@ pub fn redirected_target(head: &RequestHead) -> String {
     format!("{}?{REDIRECTED}=1{query}", encoded_path(&head.path))
 }
 
-/// Whether such a request must be served or refused where it is. One redirect at most rules out loops. A CDN (RFC 8586) would
-/// pass a redirect on to its player, which would then bypass it.
+/// Whether this node must serve or reject the request itself. Allowing one redirect at most rules out loops. A CDN (RFC
+/// 8586)
+/// would pass a redirect on to the player, which would then bypass the CDN.
 #[must_use]
 pub fn is_never_redirected(head: &RequestHead) -> bool {
     strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
 }
 
-/// Kinds of playlists.
+/// A playlist format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PlaylistKind {
     /// `.m3u`
@@ -39,65 +40,65 @@ pub enum PlaylistKind {
     Xspf,
 }
 
-/// What a request is for.
+/// The handler of a request, with the parameters taken from the request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// A source wants to send (`PUT`, `SOURCE`).
+    /// A source connects (`PUT`, `SOURCE`).
     Source {
         /// The mount.
         mount: MountName,
-        /// Whether it came below `/_stream`: never to be redirected.
+        /// The path began with `/_stream`, so the request is never redirected.
         passthrough: bool,
     },
-    /// A player wants to hear (`GET`, `HEAD`).
+    /// A player requests the stream (`GET`, `HEAD`).
     Listen {
         /// The mount.
         mount: MountName,
-        /// Whether only the head is wanted.
+        /// The method is `HEAD`.
         head_only: bool,
-        /// Whether it came below `/_stream`: never to be redirected.
+        /// The path began with `/_stream`, so the request is never redirected.
         passthrough: bool,
     },
-    /// A playlist of the mount's nodes.
+    /// A playlist of the nodes that serve the mount.
     Playlist {
         /// The mount.
         mount: MountName,
-        /// The kind of file.
+        /// The playlist's format.
         kind: PlaylistKind,
-        /// Whether only the head is wanted.
+        /// The method is `HEAD`.
         head_only: bool,
     },
-    /// A page's player wants the numbered stream (`GET` with `after=`).
+    /// The web player requests the numbered stream (`GET` with `after=`).
     Numbered(MountName),
-    /// A playlist or a segment of HLS.
+    /// An HLS playlist or segment.
     Hls(MountName, hls::Resource),
-    /// A new title (`mode=updinfo`).
+    /// A title update (`mode=updinfo`).
     Metadata {
         /// The mount.
         mount: MountName,
-        /// `None` where the request has neither `song` nor `title`: that changes nothing.
+        /// `None` if the request has neither `song` nor `title`. The title then stays unchanged.
         title: Option<Title>,
-        /// The password of `pass=` (Shoutcast's `/admin.cgi`), where there is one.
+        /// The value of `pass=`, which SHOUTcast's `/admin.cgi` uses.
         password: Option<String>,
     },
-    /// `OPTIONS`: of the server, of a path, or a browser's question before a request from another site.
+    /// `OPTIONS` for the server or for a path, including CORS preflight requests.
     Options,
-    /// libshout's `GET /admin/!POKE`: wants a 400 to see who we are.
+    /// libshout's `GET /admin/!POKE`. libshout expects a 400 response, from which it identifies the server.
     Poke,
-    /// The local Icecast asks whether a source may send.
+    /// The local Icecast requests authentication of a source.
     IcecastLogin,
-    /// Everything else: hyper's.
+    /// A page, served by the daemon's router.
     Http,
-    /// Refuse.
+    /// The request is rejected.
     Bad {
-        /// The status.
+        /// The HTTP status.
         status: u16,
-        /// Why, as a sentence.
+        /// The reason, for the response's body.
         reason: String,
     },
 }
 
-/// Decides what a request is for. Says nothing on whether the mount exists.
+/// Routes a request. Does not check that the mount exists.
 #[must_use]
 pub fn route(head: &RequestHead) -> Route {
     route_among(head, &|_| false)
@@ -115,7 +116,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
         return Route::Options;
     }
     if method == "CONNECT" || head.path == "*" {
-        return bad(400, "this request is for proxies; nothing is forwarded here");
+        return bad(400, "this server is not a proxy");
     }
     match method {
         "PUT" | "SOURCE" => source(&head.path, is_own),
@@ -166,7 +167,7 @@ fn metadata(head: &RequestHead) -> Route {
         return bad(400, "mode= must be updinfo");
     }
     let Some(mount) = head.parameter("mount") else {
-        return bad(400, "mount= is missing: say which mount the title is for");
+        return bad(400, "mount= is missing: name the mount that the title is for");
     };
     let (mount, _) = strip_stream(mount);
     let Ok(mount) = mount_name(mount) else { return bad(400, "Source does not exist") };
@@ -181,7 +182,7 @@ fn metadata(head: &RequestHead) -> Route {
     Route::Metadata { mount, title, password: head.parameter("pass").map(str::to_owned) }
 }
 
-/// Cuts `/_stream` off.
+/// Strips the prefix `/_stream`, and returns whether the path had it.
 fn strip_stream(path: &str) -> (&str, bool) {
     match path.strip_prefix(STREAM_PREFIX) {
         Some(rest) if rest.starts_with('/') => (rest, true),
@@ -198,7 +199,7 @@ fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
     (path, None)
 }
 
-/// A path as a mount's name. Checked here for what would be dangerous anywhere, then by the store's own rules.
+/// Parses a path as a mount name. Rejects unsafe paths first, then applies the store's rules.
 fn mount_name(path: &str) -> Result<MountName, String> {
     if path.len() > MAX_MOUNT_BYTES {
         return Err("it is longer than 255 bytes".into());
@@ -211,3 +212,5 @@ fn mount_name(path: &str) -> Result<MountName, String> {
 
 #[cfg(test)]
 mod tests;
+
+//~ is_own>is_built_in

@@ -1,4 +1,5 @@
-//! `/PATH.m3u8` and `/PATH.hls/…`. No connection outlives its answer, so that a player finds another node with its next request.
+//! Serves `/PATH.m3u8` and `/PATH.hls/…`. Each response closes its connection, so that a player's next request can fail
+//! over to another node.
 
 use std::{sync::Arc, time::Duration};
 
@@ -34,23 +35,25 @@ use crate::{
     },
 };
 
-/// With fewer, a player has nothing in hand when it asks for the next.
+/// The minimum number of segments in a first playlist. With fewer, the player's buffer is empty when it requests the
+/// next.
 const SEGMENTS_MIN: usize = 2;
-/// How long a request is held for what is on its way: a new mount's first segments, and less than hls.js waits for its first playlist.
+/// How long a request waits for segments: long enough for a new mount's first ones, and shorter than hls.js's timeout
+/// for its first playlist.
 const HOLD_LIMIT: Duration = Duration::from_secs(SEGMENTS_MIN as u64 * SEGMENT_S + 3);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// A MIME type and a body.
 type File = (&'static str, Bytes);
 
-/// Who is new here must not begin in a log that is behind; who listens is glad of each segment that it has.
+/// A new player must not start in a log that lags. A player that is already listening can use any segment of that log.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Asker {
     New,
     Listening,
 }
 
-/// Answers one request.
+/// Serves one HLS request.
 pub(crate) async fn serve(
     front: &Front,
     request: Request,
@@ -66,7 +69,8 @@ pub(crate) async fn serve(
         let asker = if arrival.is_some() { Asker::New } else { Asker::Listening };
         let checksum = head.parameter("v").map(str::parse).transpose().map_err(|_| no_such_segment());
         let file = file(ctx, (&mount, &settings), resource, checksum, asker).await?;
-        // Only now: who was refused because the log is behind is still new when he asks again.
+        // Admit only on success: a player that was rejected because the log lags must still count as new when it
+        // retries.
         if let Some(bandwidth) = arrival {
             ctx.hls.admit(&mount, household, ip, bandwidth);
         }
@@ -88,7 +92,7 @@ pub(crate) async fn serve(
         body.clear();
     }
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
-        // Before the write, which takes long on a link that is nearly full.
+        // Count before the write, which is slow on a nearly saturated link.
         ctx.bandwidth.count_fetch(&mount, segment, household, body.len());
         ctx.hls.end_arrival(&mount, household);
     }
@@ -101,7 +105,7 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-/// Returns the bandwidth for a household that is new at this node, and `None` for one that it serves already.
+/// Returns a bandwidth reservation for a client group that is new to this node, or `None` for a known group.
 async fn admit(
     front: &Front,
     request: &Request,
@@ -134,7 +138,7 @@ async fn admit(
     if offer.room() > Room::Reserve && is_counted(ctx, mount, household).await {
         return Ok(Some(offer.accept_counted()?));
     }
-    // The slot is given back: the player gets one at the node that counts it.
+    // Release the slot: the player gets a slot at the node that counts it.
     Ok(Some(offer.accept()?.bandwidth))
 }
 
@@ -173,7 +177,7 @@ async fn file(
             let (window, checksum) = (window(mount), checksum?);
             let find = || window.segment(&ctx.view.now(), number, checksum);
             let segment = match held(ctx, &window, until, find, is_near).await {
-                // The segment has come, with other bytes.
+                // The segment exists, but has another checksum.
                 Err(_) if window.segment(&ctx.view.now(), number, None).is_some() => return Err(no_such_segment()),
                 segment => segment?,
             };
@@ -188,7 +192,7 @@ async fn file(
     }
 }
 
-/// What a playlist has, once that is enough to begin with.
+/// Waits until the playlist has enough segments to start playback, and returns its contents.
 async fn listed(
     ctx: &Context,
     window: impl Fn() -> Arc<Window>,
@@ -196,7 +200,7 @@ async fn listed(
     asker: Asker,
 ) -> Result<Arc<Listed>, Refuse> {
     loop {
-        // Anew each time: a sibling in AAC may have been made meanwhile.
+        // Look the window up on each pass: an AAC sibling may have been created in the meantime.
         let window = window();
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
         check_audio(ctx, live.name())?;
@@ -213,7 +217,7 @@ async fn listed(
         {
             let mount = live.name();
             let why = format!(
-                "HLS carries MP3, AAC, Opus and FLAC, and {mount} is none; radioctl edit-mount {} --hls-aac transcodes it",
+                "HLS carries MP3, AAC, Opus and FLAC, and {mount} uses another codec; radioctl edit-mount {} --hls-aac transcodes it",
                 shell::quote(mount)
             );
             return Err(Refuse::Other(404, why));
@@ -225,8 +229,9 @@ async fn listed(
     }
 }
 
-/// A segment, waited for where it may be on its way: ffmpeg and mpv skip one that is answered 404. It is, while the log is being
-/// copied, and where it `is_near` the number of the one that is open.
+/// Finds a segment, and waits for it if it may still arrive, because ffmpeg and mpv skip a segment after a 404. A
+/// segment may
+/// still arrive while the log is being replicated, or if `is_near` accepts the number of the open segment.
 async fn held(
     ctx: &Context,
     window: &Window,
@@ -252,11 +257,11 @@ async fn held(
 }
 
 fn no_such_segment() -> Refuse {
-    Refuse::Other(404, "there is no such segment, or no more; the playlist names those that there are".into())
+    Refuse::Other(404, "the segment does not exist or has expired; reload the playlist".into())
 }
 
 fn not_yet() -> Refuse {
-    Refuse::Busy(
-        "no segment has come for a while: the mount's source or transcoder sends nothing, or this node lags".into(),
-    )
+    Refuse::Busy("no recent segment: the mount's source or transcoder is not sending, or this node lags".into())
 }
+
+//~ HOLD_LIMIT>WAIT_TIMEOUT LOOK_EVERY>POLL_INTERVAL Asker>PlayerState asker>player_state household>client_group listed#6>wait_for_playlist held>wait_for_segment has_it>has_init may_come>may_arrive not_yet>no_recent_segment _at_work>_busy is_past>is_stale

@@ -1,4 +1,5 @@
-//! Proxying off: listeners and sources of `/PATH` are sent to an Icecast. Where none runs, the front serves them itself.
+//! With proxying off, listeners and sources of `/PATH` are redirected to an Icecast. If no Icecast runs, this server
+//! serves them.
 
 pub(crate) mod recent;
 pub(crate) mod rules;
@@ -19,11 +20,11 @@ use crate::{
     },
 };
 
-/// What the front has for it.
+/// The server's state for redirects to Icecast.
 pub(crate) struct Redirects {
-    /// Where this node's Icecast takes sources.
+    /// The inlets through which the local Icecast passes sources to this node.
     pub(crate) inlets: Option<Inlets>,
-    /// How many listeners were sent away.
+    /// Counts redirects, for round-robin selection.
     turn: AtomicU64,
 }
 
@@ -33,12 +34,13 @@ impl Redirects {
     }
 }
 
-/// Whether a request is for an Icecast. Its port has no TLS, and is not behind anybody's proxy.
+/// Whether a request should be redirected to an Icecast. Icecast's port has no TLS and is not behind a reverse proxy.
 pub(crate) fn applies(front: &Front, request: &Request) -> bool {
     !front.context().config.icecast_proxy && !request.client.is_secure && !request.client.is_proxied
 }
 
-/// Whether Icecasts know the mount, as far as this node's tells: one that has not reloaded yet refuses, which encoders take as final.
+/// Whether the Icecasts know the mount, judging by the local one. An Icecast that has not reloaded yet rejects the
+/// mount, and encoders do not retry.
 async fn is_known(front: &Front, mount: &MountName) -> bool {
     let ctx = front.context();
     match front.redirects().inlets.as_ref().filter(|_| ctx.icecast_state.get() == State::Running) {
@@ -47,7 +49,7 @@ async fn is_known(front: &Front, mount: &MountName) -> bool {
     }
 }
 
-/// The whole answer that sends a listener on, or refuses it; `None` where the front has to serve it.
+/// The response that redirects or rejects a listener. `None` if this server must serve the listener.
 pub(crate) async fn listener(front: &Front, mount: &MountName, head_only: bool) -> Option<Vec<u8>> {
     let refused = |refuse| Some(refusal(&refuse, &date::now(), !head_only));
     let Some(settings) = front.mount(mount).await else { return refused(Refuse::UnknownMount) };
@@ -66,25 +68,27 @@ pub(crate) async fn listener(front: &Front, mount: &MountName, head_only: bool) 
     }
     match destination {
         Destination::Icecast(_, url) => Some(redirect(&url, &date::now(), !head_only)),
-        Destination::Full => refused(Refuse::Busy("all nodes have as many listeners as they may have".into())),
+        Destination::Full => refused(Refuse::Busy("all nodes have reached their listener limit".into())),
         Destination::Front => None,
     }
 }
 
-/// Sends a source on.
+/// Redirects a source to an Icecast if possible, and serves it here otherwise.
 pub(crate) async fn source(front: Front, request: Request, mount: MountName) -> Result<(), FrontError> {
     let ctx = front.context();
     let is_transcoder =
         ctx.transcoders.sender(&ctx.config.http_listen, &mount, &request.head, request.from.ip()).is_some();
-    // Icecast 2.4 would leave the sizes of chunks in the sound.
+    // Icecast 2.4 does not decode chunked bodies: the chunk sizes would end up in the audio.
     if !is_transcoder
         && !request.head.is_chunked()
         && front.mount(&mount).await.is_some()
         && is_known(&front, &mount).await
         && let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth())
     {
-        tracing::info!(%mount, from = %request.from, "source sent to an Icecast; one that cannot follow has /_stream{mount}");
+        tracing::info!(%mount, from = %request.from, "source redirected to an Icecast; encoders that do not follow redirects can use /_stream{mount}");
         return request.answer(&redirect_source(&url, &date::now())).await;
     }
     source::serve(front, request, mount).await
 }
+
+//~ is_known>icecast_knows_mount

@@ -2,7 +2,7 @@ use autoradio_icy::head::{HeadResult, parse_head};
 
 use super::*;
 
-/// Decides on a head in one line: `|` stands for a line end.
+/// Routes a head that is written on one line, with `|` for each line break.
 fn decide(text: &str) -> String {
     let bytes = format!("{}\r\n\r\n", text.replace('|', "\r\n"));
     let HeadResult::Head { head, .. } = parse_head(bytes.as_bytes()) else {
@@ -36,8 +36,8 @@ fn decide(text: &str) -> String {
     }
 }
 
-/// Heads of encoders: those of ffmpeg 5.1, curl 7.88 and GStreamer 1.22 (libshout 2.4.6) are recorded, the port
-/// changed to 80; the others are written after what is known of them.
+/// The heads of ffmpeg 5.1, curl 7.88 and GStreamer 1.22 (libshout 2.4.6) are recordings, with the port changed to 80.
+/// The others are reconstructed from the encoders' known behaviour.
 #[test]
 fn real_sources() {
     for (who, head, expected) in [
@@ -93,7 +93,7 @@ fn real_sources() {
     }
 }
 
-/// Heads of players: mpv's is recorded, the others are written after what is known of them.
+/// mpv's head is a recording. The others are reconstructed from the clients' known behaviour.
 #[test]
 fn real_players_and_title_senders() {
     for (who, head, expected) in [
@@ -183,3 +183,5 @@ fn paths() {
     assert_eq!(decide(&format!("GET /{} HTTP/1.0", "a".repeat(255))), "bad 404");
     assert_eq!(decide(&format!("PUT /{} HTTP/1.0", "a".repeat(254))), format!("source /{}", "a".repeat(254)));
 }
+
+//~ who>client decide>route_of

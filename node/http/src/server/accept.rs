@@ -1,4 +1,4 @@
-//! Accepting connections, within bounds. What can be answered without waiting is answered here; all else gets a task.
+//! The accept loop. It answers a request inline if that needs no waiting, and spawns a task for every other connection.
 
 use std::{
     future::ready,
@@ -24,13 +24,14 @@ use super::{
     transport::Transport,
 };
 
-/// Places for connections, of all the node's addresses together. Listeners and sources stay; who has not said what it
-/// wants, or does not take its answer, gives way when others come.
+/// The connection limiter for all of the node's addresses. Listeners and sources are never evicted. At the limit, a
+/// client that
+/// has sent no request, or does not read its response, is evicted.
 pub(crate) fn door(places: &Places) -> ConnectionLimits {
     ConnectionLimits::new(usize::try_from(places.listeners).unwrap_or(usize::MAX).saturating_add(places.front))
 }
 
-/// Accepts until the node stops.
+/// Accepts connections until the node stops.
 pub(crate) async fn accept(
     front: Front,
     door: ConnectionLimits,
@@ -39,9 +40,9 @@ pub(crate) async fn accept(
 ) {
     let (stop, handover) = (&front.context().stop, &front.context().handover);
     let (mut port, mut accepting) = (Port::new(listener), Accepting::new("sources and listeners"));
-    // HTTP/2's streams take no descriptors: at one door a listener would count twice.
+    // HTTP/2 streams use no descriptors. They have their own limiter, or each listener would count twice.
     let streams = self::door(&front.context().config.places);
-    // A hand-over waits for this loop as for a request.
+    // A handover waits for this loop as it waits for a request.
     let awaited = handover.request();
     while let Some(accepted) = stop.run_until_cancelled(handover.closed.run_until_cancelled(port.accept())).await {
         let (stream, from) = match accepted {
@@ -65,7 +66,7 @@ pub(crate) async fn accept(
         }
         let stream = Transport::Plain(Socket::new(stream));
         let mut opening = connection::open(front.clone(), stream, Client::at(from), guest.clone());
-        // A panic ends this connection, as it would in a task, and not the port.
+        // A panic must end only this connection, as it would in a task, and not the accept loop.
         match catch_unwind(AssertUnwindSafe(|| opening.as_mut().poll(&mut Context::from_waker(Waker::noop())))) {
             Ok(Poll::Ready(Ok(Opened::Ended))) | Err(_) => {}
             Ok(Poll::Ready(Ok(Opened::EndedHls))) => port.was_hls(),
@@ -80,7 +81,7 @@ async fn let_in(front: &Front, door: &ConnectionLimits, from: SocketAddr) -> Opt
     if let Err(full) = &entered
         && front.full().is_due()
     {
-        tracing::warn!(%from, "a connection was not let in: {full}");
+        tracing::warn!(%from, "connection rejected: {full}");
     }
     entered.ok().map(Arc::new)
 }
@@ -98,8 +99,10 @@ fn spawn(front: &Front, from: SocketAddr, guest: Arc<Guest>, served: impl Future
     front.context().tasks.spawn(async move {
         tokio::select! {
             () = served => {}
-            () = guest.must_go() => tracing::debug!(%from, "a silent connection gave way"),
+            () = guest.must_go() => tracing::debug!(%from, "idle connection evicted"),
             () = stop.cancelled() => {}
         }
     });
 }
+
+//~ door#0>connection_limiter door#1>limiter door#4>limiter let_in>acquire_permit go_on>continue_in_task guest>permit awaited>handover_token places>limits

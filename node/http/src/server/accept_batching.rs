@@ -1,26 +1,29 @@
-//! When connections are left to gather before they are accepted.
+//! Decides when the accept loop pauses, so that it accepts connections in batches.
 //!
-//! Waking a process takes longer than answering a request, and each listener of HLS makes two connections for a segment. So where many
-//! listen, those are taken in batches. The price: a request that waits when the machine loses its power costs its player a timeout.
+//! Waking the process costs more than answering a request, and each HLS listener opens two connections per segment. So
+//! a node
+//! with many HLS listeners accepts them in batches. The cost: if the machine loses power while a request is queued,
+//! that player waits for a timeout.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// So many share one waking well enough.
+/// The target batch size, enough to amortize one wakeup.
 const BATCH: u32 = 14;
-/// The longest wait for them. One listener in a hundred has a request waiting then.
+/// The longest pause. At this value, one listener in a hundred has a request queued at any time.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
-/// Requests a second at which it is worth that: fewer take next to no processor time, and more come in batches by themselves.
+/// The request rates, per second, at which pausing helps. Lower rates use almost no CPU, and higher ones form batches
+/// by themselves.
 const RATES: std::ops::Range<u32> = 100..10_000;
-/// Over so long a time the rate is measured.
+/// The period over which the rate is measured.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// The connections since nobody waited last, and how thick they come.
+/// Counts the connections since the accept queue was last empty, and measures the rate of HLS requests.
 pub(crate) struct Batch {
     all: u32,
     hls: u32,
-    /// Since when requests of HLS are counted, and how many there were.
+    /// The start of the measuring window, and the number of HLS requests since then.
     window: (Instant, u32),
     pause: Option<Duration>,
 }
@@ -30,17 +33,18 @@ impl Batch {
         Self { all: 0, hls: 0, window: (now, 0), pause: None }
     }
 
-    /// A connection was accepted.
+    /// Counts an accepted connection.
     pub(crate) fn accepted(&mut self) {
         self.all = self.all.saturating_add(1);
     }
 
-    /// It was a request of HLS, and has its answer.
+    /// Records that the last connection was an HLS request that has been answered.
     pub(crate) fn was_hls(&mut self) {
         self.hls = self.hls.saturating_add(1);
     }
 
-    /// Nobody waits any more: how long the next batch is to gather. Not at all unless most of this one were of HLS.
+    /// Call this when the accept queue is empty. Returns the pause before the next batch, or `None` unless most of this
+    /// batch was HLS.
     pub(crate) fn end(&mut self, now: Instant) -> Option<Duration> {
         let (all, hls) = (std::mem::take(&mut self.all), std::mem::take(&mut self.hls));
         let (took, count) = (now - self.window.0, self.window.1.saturating_add(hls));
@@ -65,12 +69,12 @@ mod tests {
         for (what, after_ms, all, hls, pause_ms) in [
             ("a few listeners", 1_000, 50, 50, None),
             ("a thousand", 1_000, 333, 333, Some(40)),
-            ("what a pause has gathered, with a newcomer", 40, 14, 13, Some(40)),
+            ("a batch with one other request", 40, 14, 13, Some(40)),
             ("a crowd", 1, 40, 3, None),
             ("nobody", 1, 0, 0, None),
             ("six thousand", 958, 1_984, 1_984, Some(7)),
-            ("a cache that asks as fast as it can", 1_000, 20_000, 20_000, None),
-            ("what came an hour ago", 3_600_000, 5_000, 5_000, None),
+            ("a cache that polls as fast as it can", 1_000, 20_000, 20_000, None),
+            ("requests from an hour ago", 3_600_000, 5_000, 5_000, None),
         ] {
             now += Duration::from_millis(after_ms);
             (batch.all, batch.hls) = (all, hls);
@@ -78,3 +82,5 @@ mod tests {
         }
     }
 }
+
+//~ was_hls>count_hls accepted>count_connection only_requests_of_hls_that_come_thick_are_kept_waiting>only_frequent_hls_requests_are_batched

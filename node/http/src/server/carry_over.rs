@@ -1,4 +1,4 @@
-//! Connections that outlive their process: parked by one, resumed by the next.
+//! Connections that survive a restart: the old process parks them, and the new process resumes them.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc};
 
@@ -19,7 +19,7 @@ use crate::{
     handover::{Connection, Parked, Role, Saved, decode, encode},
 };
 
-/// Leaves a connection to the next process.
+/// Parks a connection for the next process.
 pub(crate) fn park(
     ctx: &Context,
     (role, mount): (Role, MountName),
@@ -32,7 +32,8 @@ pub(crate) fn park(
     Ok(())
 }
 
-/// Goes on with what the process before left. Listeners are at their mounts when this returns: the clock may begin then.
+/// Resumes the previous process's connections. When this returns, listeners are attached to their mounts and the
+/// playout clock may start.
 pub(crate) fn resume(front: &Front, door: &ConnectionLimits, saved: Saved) {
     let (ctx, total) = (front.context(), saved.connections.len());
     let mut mounts = BTreeMap::new();
@@ -41,7 +42,7 @@ pub(crate) fn resume(front: &Front, door: &ConnectionLimits, saved: Saved) {
         match decode(&state).map(|state| live.restore(state)) {
             Ok(true) => drop(mounts.insert(mount, live)),
             Ok(false) => tracing::info!(%mount, "not taken over: the mount was deleted"),
-            Err(error) => tracing::warn!(%mount, %error, "not taken over: this version cannot read what was saved"),
+            Err(error) => tracing::warn!(%mount, %error, "not taken over: this version cannot read the saved state"),
         }
     }
     let (mut listeners, mut sources) = (0, 0);
@@ -93,7 +94,7 @@ fn spawn(
     let (door, stop, request) = (door.clone(), ctx.stop.clone(), ctx.handover.request());
     ctx.tasks.spawn(async move {
         let _request = request;
-        // Who was let in stays, also where there are fewer places now.
+        // An admitted connection stays, even if the limit is lower now.
         let guest = door.enter(Some(from.ip())).await.ok().filter(Guest::stay);
         if let Some(Err(error)) = stop.run_until_cancelled(serve(guest)).await {
             tracing::debug!(%from, %error, "connection ended");
@@ -106,15 +107,16 @@ mod tests {
     use super::*;
     use autoradio_stream::logs::OnAir;
 
-    /// The file is what version 0.1.0 saved of ffmpeg's sines in each container, with their listeners. Where this fails, an upgrade
-    /// would drop them: give the new field `#[serde(default)]`, and leave the file as it is.
+    /// The file is the state that version 0.1.0 saved for ffmpeg sine streams in each container, with their listeners.
+    /// If this test
+    /// fails, an upgrade would drop them: give the new field `#[serde(default)]`, and do not change the file.
     #[test]
     fn what_an_earlier_version_saved_can_be_read() {
         let saved: Saved = decode(include_bytes!("carry_over/0.1.0.msgpack")).unwrap();
         assert_eq!((saved.mounts.len(), saved.count(Role::Source), saved.count(Role::Listener)), (7, 7, 9));
         for (mount, state) in &saved.mounts {
             let another = OnAir::default().open(mount, &autoradio_machine::Catalog::default());
-            assert!(!another.restore(decode(state).unwrap()), "a mount that was made anew takes nothing over");
+            assert!(!another.restore(decode(state).unwrap()), "a recreated mount must not restore saved state");
         }
         for Connection { role, state, .. } in &saved.connections {
             match role {
@@ -124,3 +126,5 @@ mod tests {
         }
     }
 }
+
+//~ door>limiter guest>permit _place>_permit what_an_earlier_version_saved_can_be_read>state_saved_by_an_earlier_version_is_readable

@@ -1,4 +1,4 @@
-//! One connection: its head is read, and decides whose it is.
+//! Reads the requests of one connection, routes them and calls their handlers.
 
 use std::{
     net::SocketAddr,
@@ -35,14 +35,15 @@ use crate::{
     route::Route,
 };
 
-/// How long a client may take over its head; encoders on bad lines take a few seconds.
+/// How long a client may take to send its head. Encoders on bad links need a few seconds.
 const HEAD_LIMIT: Duration = Duration::from_secs(15);
-/// Room for a head at first: most are shorter.
+/// The initial buffer size. Most heads are shorter.
 const HEAD_BYTES: usize = 1024;
-/// A mount or source that is not known here may have come a moment ago to another node: how long that is waited for.
+/// How long to wait for replication when a mount or source is unknown here. It may have just been created through
+/// another node.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
 
-/// What all connections share. Cheap to clone.
+/// The state that all connections share. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Front {
     inner: Arc<Inner>,
@@ -84,7 +85,7 @@ impl Front {
         &self.inner.context
     }
 
-    /// What makes this node a mount's origin.
+    /// Claims mounts, which makes this node their origin.
     pub(crate) fn claims(&self) -> &Claims {
         &self.inner.context.claims
     }
@@ -97,12 +98,12 @@ impl Front {
         &self.inner.health
     }
 
-    /// Titles that wait for their sources.
+    /// Title updates that are waiting for their source.
     pub(crate) fn titles(&self) -> &metadata::Pending {
         &self.inner.titles
     }
 
-    /// What it has for when proxying is off.
+    /// The state for redirects to Icecast, used when proxying is off.
     pub(crate) fn redirects(&self) -> &Redirects {
         &self.inner.redirects
     }
@@ -112,27 +113,27 @@ impl Front {
         &self.inner.fanout
     }
 
-    /// Players that were let go, and will be back with a decoder that cannot follow.
+    /// Recently disconnected players that will reconnect with a decoder for the old format.
     pub(crate) fn reconnects(&self) -> MutexGuard<'_, listener::Reconnects> {
-        self.inner.reconnects.lock().expect("nothing panics while it holds the addresses")
+        self.inner.reconnects.lock().expect("no thread panics while it holds this lock")
     }
 
-    /// The view with those listeners that were sent to other nodes and are not in their reports yet.
+    /// The view, plus the listeners that were redirected to other nodes and are not in their load reports yet.
     pub(crate) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
-        self.inner.sent_away.lock().expect("nothing panics while it holds the count").foreseen(view)
+        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").foreseen(view)
     }
 
-    /// A listener was sent to another node.
+    /// Records that a listener was redirected to `node`.
     pub(crate) fn sent_to(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
-        self.inner.sent_away.lock().expect("nothing panics while it holds the count").note(view, node, mount);
+        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").note(view, node, mount);
     }
 
-    /// When it was told last that there is no place.
+    /// Throttles the warning that the connection limit is reached.
     pub(crate) fn full(&self) -> &Seldom {
         &self.inner.full
     }
 
-    /// A mount's settings, if there is such a mount.
+    /// A mount's settings, or `None` if the mount does not exist.
     pub(crate) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
         let known = || self.context().raft.with_catalog(|catalog| catalog.mounts.get(name).cloned());
         if let Some(mount) = known() {
@@ -142,7 +143,7 @@ impl Front {
         known()
     }
 
-    /// Waits until this node knows what any node knew now; without a majority its own knowledge must do.
+    /// Waits until this node has applied every committed write. Without a majority, the local state has to do.
     pub(crate) async fn catch_up(&self) {
         let ctx = self.context();
         if !ctx.on_air.isolation().is_isolated() {
@@ -150,7 +151,7 @@ impl Front {
         }
     }
 
-    /// Who may send to the mount by these credentials; else what to answer.
+    /// Authenticates a source of the mount by the request's credentials.
     pub(crate) async fn authorized(
         &self,
         name: &MountName,
@@ -162,7 +163,7 @@ impl Front {
         sender.ok_or(Refuse::Unauthorized)
     }
 
-    /// Whether this is the mount's password; else what to answer.
+    /// Checks the mount's password.
     pub(crate) async fn password_right(
         &self,
         name: &MountName,
@@ -181,58 +182,58 @@ pub(crate) struct Request {
     /// The client's address, also behind a trusted proxy.
     pub(crate) from: SocketAddr,
     pub(crate) client: Client,
-    /// Its place, from which it has to go while it neither listens nor sends.
+    /// The connection's permit. The limiter can evict it until it becomes a listener or a source.
     pub(crate) guest: Arc<Guest>,
     pub(crate) head: RequestHead,
-    /// What was read beyond the head.
+    /// The bytes that were read after the head.
     pub(crate) rest: BytesMut,
     pub(crate) visit: Visit,
 }
 
 impl Request {
-    /// Writes a whole short answer and ends the connection.
+    /// Writes a complete response and closes the connection.
     pub(crate) async fn answer(self, bytes: &[u8]) -> Result<(), FrontError> {
         self.answer_with_body(bytes, &[]).await
     }
 
-    /// The same with a body that others are sent too.
+    /// Like `answer`, with a separate body, so that a shared buffer need not be copied.
     pub(crate) async fn answer_with_body(mut self, head: &[u8], body: &[u8]) -> Result<(), FrontError> {
         self.visit.answered_with(head, body.len());
         let may_send_more = !short_responses::is_whole(&self.head) || !self.rest.is_empty();
         short_responses::write_last(&mut self.stream, head, body, may_send_more).await
     }
 
-    /// Refuses.
+    /// Sends an error response and closes the connection.
     pub(crate) async fn refuse(self, refuse: &Refuse) -> Result<(), FrontError> {
         let with_body = self.head.method != "HEAD";
         self.answer(&refusal(refuse, &date::now(), with_body)).await
     }
 }
 
-/// Writes a whole short answer to who may still be sending, and ends the connection.
+/// Writes a complete response to a client that may still be sending, and closes the connection.
 pub(crate) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
     short_responses::write_last(stream, bytes, &[], true).await
 }
 
-/// What has become of a connection once its heads are read.
+/// The state of a connection after its request heads have been read.
 pub(crate) enum Opened {
-    /// It has ended.
+    /// The connection is closed.
     Ended,
-    /// The same, after an answer of HLS: another will come soon.
+    /// The connection was closed after an HLS response. The player will soon open another.
     EndedHls,
-    /// A request has taken it for itself.
+    /// A handler has taken over the connection.
     Taken(Served),
 }
 
-/// Boxed: what reading heads needs must not be kept for as long as somebody listens.
+/// Boxed, so that the memory for reading heads is freed while a listener stays connected.
 pub(crate) type Opening = Pin<Box<dyn Future<Output = Result<Opened, FrontError>> + Send>>;
 
-/// Gives short answers, until the connection ends or a request comes that takes it for itself.
+/// Serves short responses until the connection closes or a handler takes it over.
 pub(crate) fn open(front: Front, stream: Transport, client: Client, guest: Arc<Guest>) -> Opening {
     Box::pin(read_requests(front, stream, client, guest))
 }
 
-/// Serves a connection to its end.
+/// Drives an opened connection until it closes.
 pub(crate) async fn finish(from: SocketAddr, opening: Opening) {
     let opened = opening.await;
     let served = match opened {
@@ -271,11 +272,11 @@ async fn read_requests(
         {
             break;
         }
-        // Within TLS it is the client who speaks, not the proxy.
+        // Inside TLS the bytes come from the client, so a PROXY header is not trusted there.
         let is_proxy = number == 1 && !peer.is_secure && is_trusted(&ctx.config.trusted_proxies, peer.address.ip());
         let head = read_head(&mut stream, &mut read, is_proxy.then_some(&mut peer));
         let head = short_responses::within(HEAD_LIMIT, "sending the head", head).await??;
-        // Idle ones end here without a word, as do port scanners.
+        // Idle connections and port scanners end here without a response.
         let (mut head, body_offset) = match head {
             Head::Whole { head, body_offset } => (head, body_offset),
             Head::Gone => break,
@@ -300,7 +301,7 @@ async fn read_requests(
             request.answer(&answer).await?;
             break;
         }
-        // From now on it counts as silent, not from its first request.
+        // Reset the idle time, so that it counts from now and not from the first request.
         drop(request.guest.work());
         short_responses::write_kept(&mut request, answer).await?;
         (stream, guest, read) = (request.stream, request.guest, request.rest);
@@ -308,8 +309,9 @@ async fn read_requests(
     Ok(Opened::Ended)
 }
 
-/// A connection begins in the loop that accepts, and gets a task when it first waits. What is more than one plain request must not be done
-/// while all newcomers wait.
+/// Moves the connection out of the accept loop. A connection starts there and gets a task when it first waits. Any work
+/// beyond
+/// one plain request would delay all new connections.
 async fn leave_the_port() {
     tokio::task::yield_now().await;
 }
@@ -320,13 +322,14 @@ enum Head {
     Gone,
 }
 
-/// Reads until `whole` begins with a head. `proxied` becomes the client that a trusted proxy names before it, if it does.
+/// Reads until `whole` begins with a complete head. If a PROXY header precedes the head, `proxied` becomes the client
+/// that it names.
 async fn read_head(
     stream: &mut Transport,
     whole: &mut BytesMut,
     mut proxied: Option<&mut Client>,
 ) -> Result<Head, FrontError> {
-    // On a kept connection it may be there already.
+    // On a keep-alive connection the head may be buffered already.
     let mut needs_more = whole.is_empty();
     loop {
         if whole.capacity() == whole.len() {
@@ -349,7 +352,7 @@ async fn read_head(
             }
             proxied = None;
         }
-        // Charsets would be guessed.
+        // Parsing may have to detect a charset, which is too slow for the accept loop.
         if !whole.is_ascii() || whole.contains(&b'%') {
             leave_the_port().await;
         }
@@ -361,10 +364,10 @@ async fn read_head(
     }
 }
 
-/// A request while it is served.
+/// The future of a running handler.
 pub(crate) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
 
-/// What a request is for. That of a source, or with a title, is read once more where its mount has a charset.
+/// Routes a request. The head of a source or of a title update is parsed again if its mount has a charset.
 fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
     let raft = &front.context().raft;
     let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
@@ -379,7 +382,8 @@ fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
     route
 }
 
-/// Whose the connection is. Boxed, each, and nothing else is kept: a listener's task must not be as large as a source's.
+/// Starts the route's handler. Each future is boxed separately, so that a listener's task is not as large as a
+/// source's.
 fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesMut) -> Served {
     let is_retired = |mount| {
         let ctx = front.context();
@@ -410,7 +414,7 @@ fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesM
             head_bytes.unsplit(rest);
             Box::pin(async move { pages::serve(&front, stream, head_bytes.freeze(), (client, head), visit).await })
         }
-        Route::Playlist { .. } | Route::Hls(..) => unreachable!("it has had its answer"),
+        Route::Playlist { .. } | Route::Hls(..) => unreachable!("playlists and HLS are answered before dispatch"),
     }
 }
 
@@ -422,7 +426,7 @@ mod tests {
         std::mem::size_of::<F>()
     }
 
-    /// 20,000 of these are on one node: what a source or a page needs must be boxed.
+    /// A node runs 20,000 of these tasks, so the state of sources and pages must be boxed.
     #[test]
     fn a_connections_task_stays_small() {
         let bytes = size_of(serve);

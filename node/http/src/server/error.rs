@@ -1,15 +1,17 @@
-//! Why the front failed.
+//! The HTTP server's error type.
 
-/// Why the front let a connection go.
+/// Why the server closed a connection.
 #[derive(Debug, thiserror::Error)]
 pub enum FrontError {
-    /// The other side is gone.
+    /// The connection failed, or the client closed it.
     #[error("the connection broke: {0}")]
     Io(#[from] std::io::Error),
-    /// The other side is too slow.
+    /// The client was too slow.
     #[error("{what} took too long")]
     Slow {
-        /// What.
+        /// The step that timed out.
         what: &'static str,
     },
 }
+
+//~ FrontError>ConnectionError Slow>TimedOut

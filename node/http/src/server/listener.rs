@@ -1,7 +1,8 @@
-//! Listeners: one write of shared bytes a second each.
+//! Listeners of the plain stream. Each gets one write per second, from shared buffers.
 //!
-//! Here they are let in. A [`task`] sends the burst, and sees to all that is unusual. While nothing is, a listener over plain TCP is a
-//! [`row`] in the [`table`] of one of the loops of the [`fanout`].
+//! This module admits listeners. A [`task`] sends the burst and handles every unusual case. In the steady state, a
+//! listener on
+//! plain TCP has no task: it is a [`row`] in the [`table`] of one of the [`fanout`] loops.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -42,26 +43,27 @@ use hold::{RETURN_LIMIT, awaits_fallback, hold_of, is_heard, until_current};
 pub use progress::Progress;
 pub use reconnects::Reconnects;
 
-/// What a transcoder begins with: enough for it to know the codec, and little to be heard twice when it was started anew.
+/// A transcoder's burst: enough to detect the codec, and short so that little audio repeats when the transcoder
+/// restarts.
 const TRANSCODER_BURST: Duration = Duration::from_secs(2);
-/// How long the first frame of a mount that has a source is waited for.
+/// How long to wait for the first frame of a mount that has a source.
 const JOIN_LIMIT: Duration = Duration::from_secs(10);
-/// How often TCP is asked whether a listener is still there; a probe ends then, so that nobody listens uncounted.
+/// How often to check a listener's TCP state. A probe is closed after this time, so that no client listens uncounted.
 const ASK_EVERY: Duration = Duration::from_secs(15);
 
-/// Why a listener ended.
+/// Why a listener was disconnected.
 enum Ended {
-    /// It hung up, or its connection broke.
+    /// The client closed the connection, or the connection failed.
     Gone,
-    /// It did not read fast enough.
+    /// The client did not read fast enough.
     Slow(&'static str),
     /// The mount had no source for longer than its hold, or is starved.
     NoSource,
     /// The mount was deleted.
     Deleted,
-    /// The stream became another, which an answer under way cannot, or this player.
+    /// The stream's format changed, and the open response or the player cannot follow.
     Other,
-    /// An operator disconnected it.
+    /// An operator disconnected the listener.
     Killed,
 }
 
@@ -77,37 +79,37 @@ impl Ended {
             Self::NoSource if ctx.on_air.isolation().is_starved(mount) => {
                 tracing::debug!(%mount, "listener disconnected: no majority and no audio");
             }
-            Self::NoSource => tracing::info!(%mount, "listener let go: no source for longer than its hold"),
-            Self::Deleted => tracing::debug!(%mount, "listener let go: the mount was deleted"),
+            Self::NoSource => tracing::info!(%mount, "listener disconnected: no source for longer than its hold"),
+            Self::Deleted => tracing::debug!(%mount, "listener disconnected: the mount was deleted"),
             Self::Other => {
-                tracing::info!(%mount, "listener let go: the stream is another now, which its player cannot follow")
+                tracing::info!(%mount, "listener disconnected: its player cannot decode the stream's new format")
             }
         }
     }
 }
 
-/// A listener that was let in: all but its connection.
+/// An admitted listener, without its connection.
 struct Listener {
     mount: MountName,
     listening: Listening,
     progress: Progress,
-    /// `None` for who only looks.
+    /// `None` for a probe.
     attendance: Option<Attendance>,
-    /// When it came to this mount in this process.
+    /// When the listener joined this mount in this process.
     joined_at: Instant,
-    /// It is held for as long as it wants.
+    /// A transcoder stays connected however long the mount has no source.
     is_transcoder: bool,
     _counted: Option<Counted>,
     /// `None` for a transcoder.
     permit: Option<Permit>,
-    /// Its place at the port.
+    /// The listener's permit from the connection limiter.
     guest: Option<Arc<Guest>>,
-    /// A hand-over waits for it.
+    /// A handover waits until this token is dropped.
     _stream: TaskTrackerToken,
 }
 
 impl Listener {
-    /// It is counted and on the list from now on, before its first byte is sent.
+    /// Counts and lists the listener at once, before its first byte is sent.
     fn new(
         ctx: &Context,
         mount: MountName,
@@ -139,14 +141,15 @@ pub(crate) async fn serve(
     head_only: bool,
     passthrough: bool,
 ) -> Result<(), FrontError> {
-    // What is only needed to begin must not be kept for as long as somebody listens.
+    // Boxed, so that the memory for admission is freed while the listener stays connected.
     let Some((stream, listener)) = Box::pin(begin(&front, request, &mount, head_only, passthrough)).await? else {
         return Ok(());
     };
     task::serve(front, stream, listener, true).await
 }
 
-/// Takes on a listener of the process before. It is at its mount when this returns, and is served once it has its place at the port.
+/// Resumes a listener of the previous process. It is attached to its mount at once. The returned function serves it,
+/// given a connection permit.
 pub(crate) fn resume(
     front: Front,
     live: &Arc<LiveMount>,
@@ -165,7 +168,7 @@ pub(crate) fn resume(
     }
 }
 
-/// Refuses, or answers HEAD, or lets the listener in.
+/// Rejects the request, answers `HEAD`, or admits the listener.
 async fn begin(
     front: &Front,
     request: Request,
@@ -180,7 +183,7 @@ async fn begin(
     };
     let (agent, wants_titles) = (request.head.user_agent(), request.head.wants_icy_metadata());
     if front.reconnects().is_stale(mount, request.from.ip(), agent, wants_titles, Instant::now()) {
-        request.refuse(&Refuse::Other(404, "the stream has another format now; open it anew".into())).await?;
+        request.refuse(&Refuse::Other(404, "the stream's format has changed; open the stream again".into())).await?;
         return Ok(None);
     }
     let is_transcoder = ctx.transcoders.is_reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
@@ -203,7 +206,7 @@ async fn begin(
         Some(_) => Burst::Of(SHORT_BURST),
     };
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
-    // What is of no known codec may be anything, for a transcoder also a list of what it would fetch.
+    // A stream of unknown codec could be anything, including a playlist whose URLs a transcoder would fetch.
     let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
     let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
         request.refuse(&check_audio(ctx, mount).err().unwrap_or(Refuse::SilentMount)).await?;
@@ -226,7 +229,7 @@ async fn begin(
     Ok(Some((request.stream, listener)))
 }
 
-/// Its place at the mount, and what it begins with if that comes in time.
+/// Attaches the listener to the mount. Also returns the burst, if it arrives in time.
 async fn join(
     ctx: &Context,
     (mount, settings): (&MountName, &Mount),
@@ -245,7 +248,7 @@ async fn join(
             Err(_) if awaits_fallback(ctx, settings, listening.live()) => continue,
             joined => joined.ok().flatten(),
         };
-        // Only now the codec is known. Chains are Ogg's: for others the log is not searched.
+        // The codec is known only after joining. Only Ogg has chains, so the log is not searched for other containers.
         let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
         if !is_ogg || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {
             return (listening, joined);
@@ -254,7 +257,8 @@ async fn join(
     }
 }
 
-/// Joins at what is on air now; `Ok(None)` if the mount ends first. Who cannot is better off at his next URL than in the past.
+/// Joins at the live position; `Ok(None)` if the mount ends first. After a timeout the player should try its next URL,
+/// not play old audio.
 async fn join_now(ctx: &Context, listening: &mut Listening, burst: Burst) -> Result<Option<Joined>, Elapsed> {
     let joined = async {
         until_current(ctx, listening.live()).await;
@@ -273,7 +277,7 @@ fn head_of(ctx: &Context, request: &Request, mount: &Mount, name: &MountName, co
     let catalog = ctx.raft.catalog();
     let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
     if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
-        // VLC asks for titles only where a stream has a name.
+        // VLC requests titles only if the stream has a name.
         ice.insert("name".into(), name.to_string());
     }
     let date = date::now();
@@ -283,3 +287,5 @@ fn head_of(ctx: &Context, request: &Request, mount: &Mount, name: &MountName, co
     let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
     Head { bytes, icy: icy_metadata.then(|| Box::new(IcyInserter::new(metaint))) }
 }
+
+//~ JOIN_LIMIT>JOIN_TIMEOUT ASK_EVERY>LIVENESS_INTERVAL Ended>DisconnectReason Other>FormatChanged Slow>TooSlow Gone>Closed tell>log guest>connection_permit head_of>response_head begin>open_stream

@@ -1,4 +1,4 @@
-//! Whether a listener is let in here, or sent elsewhere.
+//! Decides whether a listener is admitted, redirected to another node, or rejected.
 
 use std::net::IpAddr;
 
@@ -22,7 +22,7 @@ use crate::{
     route::{is_never_redirected, redirected_target},
 };
 
-/// What a listener holds for as long as it listens.
+/// The resources that a listener holds while it is connected.
 pub(crate) struct Permit {
     /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is none.
     _slot: Option<Share>,
@@ -40,7 +40,7 @@ impl Permit {
 /// Why a listener is not served here.
 pub(crate) enum Rejection {
     Refused(Refuse),
-    /// With the URL at another node.
+    /// Holds the URL at another node.
     Redirected(String),
 }
 
@@ -63,7 +63,8 @@ impl Rejection {
     }
 }
 
-/// This node's capacity for one more listener. It is held until the listener is admitted or rejected, so that a crowd cannot share it.
+/// This node's capacity for one more listener. It stays reserved until the decision is made, so that concurrent
+/// requests cannot share it.
 pub(crate) struct Offer {
     slot: Result<Share, NoPlace>,
     bandwidth: Reservation,
@@ -101,7 +102,7 @@ impl Offer {
         if self.bandwidth_room > Room::Overdraft { Err(no_bandwidth()) } else { Ok(self.bandwidth) }
     }
 
-    /// Redirects a request for HLS or for the numbered stream, if this node is full and another is better off.
+    /// Redirects a request for HLS or for the numbered stream, if this node is full and another has more room.
     pub(crate) fn check_redirect(
         &self,
         front: &Front,
@@ -158,15 +159,15 @@ pub(crate) fn admit_numbered(
 }
 
 fn no_bandwidth() -> Refuse {
-    Refuse::Busy("this node has as many listeners as its bandwidth (--bwlimit) allows; try again later".into())
+    Refuse::Busy("this node has reached its bandwidth limit (--bwlimit); try again later".into())
 }
 
-/// What a listener is told who gets no place here.
+/// The response for a listener that gets no slot.
 fn refusal_for(no_place: NoPlace) -> Refuse {
     Refuse::Busy(match no_place {
-        NoPlace::Full => "this node has as many listeners as it may have".into(),
+        NoPlace::Full => "this node has reached its listener limit".into(),
         NoPlace::TooMany => {
-            "many listen here from this address, and the last places are for others; try again later".into()
+            "too many listeners from this address; the remaining slots are reserved for others; try again later".into()
         }
     })
 }
@@ -188,12 +189,14 @@ pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) ->
     let elsewhere = elsewhere.filter_map(|(_, heard)| heard.load.mounts.get(mount)).map(|log| log.listeners);
     let here = [ctx.on_air.get(mount).map_or(0, |live| live.people()), ctx.on_air.heard_beside(mount)];
     if elsewhere.chain(here).fold(0, u32::saturating_add) >= most {
-        return Err(Refuse::Busy(format!("{mount} has as many listeners as it may have ({most})")));
+        return Err(Refuse::Busy(format!("{mount} has reached its listener limit ({most})")));
     }
     Ok(())
 }
 
-/// Whether somebody holds the mount.
+/// Whether a source has claimed the mount.
 pub(crate) fn has_source(ctx: &Context, mount: &MountName) -> bool {
     ctx.raft.with_catalog(|catalog| catalog.origins.contains_key(mount))
 }
+
+//~ regardless>unchecked no_place>reason most>limit heard>report

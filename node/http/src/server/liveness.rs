@@ -1,4 +1,4 @@
-//! Asking TCP whether the other side of a connection lives, while it sends or takes nothing.
+//! Uses TCP's state to detect a dead peer on a connection that carries no data.
 
 use std::{
     io,
@@ -9,27 +9,28 @@ use std::{
 use autoradio_runtime::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 
-/// A source that is silent is probed so often, and is gone when its machine has not answered for so long.
+/// The keepalive interval for an idle source, and the time without a reply after which the source counts as dead.
 const SOURCE_PROBE_EVERY: Duration = Duration::from_secs(2);
 const SOURCE_UNANSWERED_MAX: Duration = Duration::from_secs(10);
-/// A listener is gone when so many tries in a row, and so long a time, have passed without an answer.
+/// A listener counts as dead after this many unanswered retransmissions or probes, and this long without an ACK.
 const LISTENER_TRIES_MAX: u8 = 3;
 const LISTENER_UNANSWERED_MS_MAX: u32 = 30_000;
 
-/// Has a source's connection break soon after its line did.
+/// Makes a source's connection fail soon after its network link does.
 pub(crate) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
     let socket = SockRef::from(&socket);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(SOURCE_PROBE_EVERY).with_interval(SOURCE_PROBE_EVERY))?;
     socket.set_tcp_user_timeout(Some(SOURCE_UNANSWERED_MAX))
 }
 
-/// Takes the kernel's time limit off a listener's connection: it also ends one whose player pauses, and answers all the while that it
-/// has no room. [`is_gone`] has to be asked instead.
+/// Removes `TCP_USER_TIMEOUT` from a listener's connection, because it also closes the connection of a paused player
+/// that keeps
+/// advertising a zero window. The caller must poll [`is_gone`] instead.
 pub(crate) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
     SockRef::from(&socket).set_tcp_user_timeout(None)
 }
 
-/// Whether a listener's machine has stopped answering.
+/// Whether a listener's host has stopped responding.
 pub(crate) fn is_gone(socket: &impl AsRawFd) -> bool {
     tcp_info(socket).is_some_and(|info| {
         info.tcpi_retransmits.max(info.tcpi_probes) >= LISTENER_TRIES_MAX
@@ -37,7 +38,9 @@ pub(crate) fn is_gone(socket: &impl AsRawFd) -> bool {
     })
 }
 
-/// How long ago bytes came last.
+/// The time since data was last received.
 pub(crate) fn idle(socket: &impl AsRawFd) -> Option<Duration> {
     Some(Duration::from_millis(tcp_info(socket)?.tcpi_last_data_recv.into()))
 }
+
+//~ SOURCE_PROBE_EVERY>SOURCE_PROBE_INTERVAL SOURCE_UNANSWERED_MAX>SOURCE_TIMEOUT LISTENER_UNANSWERED_MS_MAX>LISTENER_TIMEOUT_MS

@@ -1,7 +1,8 @@
-//! The HTTP front: sources in, listeners out.
+//! The HTTP server: accepts connections, and serves sources, listeners and pages.
 //!
-//! Heads are read by hand, since encoders do what hyper cannot carry; what is neither a source, a listener nor a title
-//! goes to hyper with the bytes put back.
+//! Request heads are parsed by hand, because hyper rejects what real encoders send. Requests for pages are passed to
+//! hyper,
+//! together with the bytes already read.
 
 pub(crate) mod accept;
 pub(crate) mod accept_batching;
@@ -41,8 +42,9 @@ use crate::context::Context;
 use crate::handover::Saved;
 use autoradio_icecast::Inlets;
 
-/// Starts the front on these; what is neither a source, a listener nor a title is answered by `pages`. Returns the addresses, with
-/// the ports that the system chose.
+/// Starts the HTTP server on `listeners`. The router `pages` serves the pages. Returns the bound addresses, including
+/// any ports
+/// that the system chose.
 pub fn start(
     context: &Context,
     listeners: Vec<TcpListener>,
@@ -60,15 +62,17 @@ pub fn start(
         let listener = match listener.into_std() {
             Ok(listener) => listener,
             Err(error) => {
-                tracing::error!(%error, "a port for sources and listeners was lost; restart the node");
+                tracing::error!(%error, "cannot use a listening socket of the HTTP server; restart the node");
                 continue;
             }
         };
         let own = (front.clone(), door.clone(), listener);
-        context.lasting.keep("the front of sources and listeners", own, |(front, door, listener), _| {
+        context.lasting.keep("HTTP server", own, |(front, door, listener), _| {
             Box::pin(accept::accept(front.clone(), door.clone(), listener, None))
         });
     }
     crate::hls::start(context);
     addresses
 }
+
+//~ door>limiter

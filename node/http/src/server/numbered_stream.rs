@@ -1,4 +1,4 @@
-//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the page's player reads (`docs/player.md`).
+//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the web player reads (`docs/player.md`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -30,17 +30,17 @@ use super::{
 use crate::{bandwidth::SHORT_BURST, context::Context, metrics::Counted};
 
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
-/// What a player has in hand: enough for its node's death, and then for the encoder's way to another.
+/// The player's buffer: enough to cover its node's death, plus the encoder's reconnection to another node.
 const BURST: Duration = Duration::from_secs(10);
-/// As other listeners are written to.
+/// The same interval as for other listeners.
 const WRITE_EVERY: Duration = Duration::from_secs(1);
-/// How often is looked for the first frame, and for how long at least.
+/// How often to poll for the first frame, and the minimum time to wait for it.
 const JOIN_EVERY: Duration = Duration::from_millis(50);
 const JOIN_LIMIT_MIN: Duration = Duration::from_secs(3);
-/// A page reads all that comes; one that does not has gone, and can ask for the rest.
+/// The web player reads continuously. A client that stops reading for this long is disconnected, and can resume later.
 const WRITE_LIMIT: Duration = Duration::from_secs(30);
 
-/// The line before each piece.
+/// The JSON line that precedes each chunk.
 #[derive(Serialize)]
 struct Head<'a> {
     after: String,
@@ -55,7 +55,7 @@ struct Head<'a> {
     url: Option<&'a str>,
 }
 
-/// Serves a listener until it ends. In an upgrade it is let go: it goes on at the next frame anyway.
+/// Serves a listener until it ends. A handover disconnects it, because the player resumes at the next frame anyway.
 pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) -> Result<(), FrontError> {
     let ctx = front.context();
     let Some(settings) = front.mount(&mount).await else { return request.refuse(&Refuse::UnknownMount).await };
@@ -95,7 +95,7 @@ pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) 
     let (_counted, _awaited) = (Counted::new(&ctx.metrics), ctx.handover.stream());
     request.visit = request.visit.listens(&mount, false);
     let ordered = async {
-        // A page plays what it was made for.
+        // Ignore moves: the web player plays only the mount that it was set up for.
         while let Order::MoveTo(_) = ctx.on_air.audience().attend(&mount, session.clone()).await {}
     };
     tokio::select! {
@@ -103,10 +103,10 @@ pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) 
         () = ctx.handover.frozen.cancelled() => return Ok(()),
         () = ordered => {}
     }
-    // Or it would be back at once.
+    // Without this line the player would reconnect at once.
     Ok(timeout(WRITE_EVERY, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
         .await
-        .map_err(|_| FrontError::Slow { what: "taking the end" })??)
+        .map_err(|_| FrontError::Slow { what: "reading the end marker" })??)
 }
 
 fn position(text: &str) -> Option<Position> {
@@ -128,7 +128,8 @@ async fn join(
             if live.live() && live.with_log(|log| log.join_point(0).is_some() && Track::of(log).is_none()) {
                 return Err(Refuse::Other(
                     415,
-                    "only sound in MP3, AAC, Opus, Vorbis or FLAC is numbered; ask without after=".into(),
+                    "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC; request it without after="
+                        .into(),
                 ));
             }
             if let Some(reader) = live.with_log(|log| PieceReader::new(log, after, burst_us, packed.clone())) {
@@ -140,7 +141,7 @@ async fn join(
     Err(Refuse::SilentMount)
 }
 
-/// Until the player or the mount has gone, or the player has fallen out of the log.
+/// Sends until the player disconnects, the mount ends, or the player's position has left the log.
 async fn send(
     ctx: &Context,
     request: &mut Request,
@@ -159,14 +160,14 @@ async fn send(
             stream.write_all(&unsent).await?;
             stream.flush().await
         };
-        timeout(WRITE_LIMIT, written).await.map_err(|_| FrontError::Slow { what: "taking the sound" })??;
+        timeout(WRITE_LIMIT, written).await.map_err(|_| FrontError::Slow { what: "reading the audio" })??;
         request.visit.sent(std::mem::take(&mut unsent).len() as u64);
         if piece.is_some() {
             continue;
         }
         let silent = live.silent_for().unwrap_or_default().min(joined.elapsed());
         let stays = silent <= WRITE_EVERY * 2 || is_held(ctx, mount, silent);
-        // A page says nothing after its request: whatever ends the wait is its end.
+        // The player sends nothing after its request, so any result of the read means that it has disconnected.
         if !stays || !live.is_in(&ctx.raft.catalog()) || timeout(WRITE_EVERY, stream.read_u8()).await.is_ok() {
             return Ok(());
         }
@@ -184,7 +185,9 @@ fn put(out: &mut Vec<u8>, piece: &Piece) {
         title: title.map(Title::text),
         url: title.map(Title::url),
     };
-    serde_json::to_writer(&mut *out, &head).expect("only texts and numbers are in it");
+    serde_json::to_writer(&mut *out, &head).expect("strings and numbers always serialize");
     out.push(b'\n');
     out.extend_from_slice(&piece.data);
 }
+
+//~ WRITE_EVERY>WRITE_INTERVAL JOIN_EVERY>JOIN_POLL_INTERVAL JOIN_LIMIT_MIN>JOIN_TIMEOUT_MIN WRITE_LIMIT>WRITE_TIMEOUT Head>ChunkHeader piece>chunk put>encode_chunk ordered>kicked _awaited>_handover_token

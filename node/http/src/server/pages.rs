@@ -1,4 +1,4 @@
-//! Everything that is neither source, listener, playlist nor title: hyper's, with the bytes read so far put back.
+//! Serves pages with the daemon's router.
 
 use std::{
     convert::Infallible,
@@ -26,17 +26,17 @@ use tokio::{
 
 use super::{FrontError, connection::Front, date, short_responses, transport::Transport};
 
-/// How long a page may take, its reader included.
+/// The time allowed for producing a page and sending it.
 const PAGE_LIMIT: Duration = Duration::from_secs(30);
-/// How long the head may take from here on: it was read already.
+/// hyper's timeout for the head, which is already buffered.
 const HEAD_LIMIT: Duration = Duration::from_secs(5);
 const HEALTH_PATH: &str = "/healthz";
-/// Far less than health takes to reach the view.
+/// How long a health response is cached. A change of health takes far longer to reach the view.
 const HEALTH_FRESH: Duration = Duration::from_millis(5);
-/// That page is a sentence.
+/// The health page is a single sentence.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
-/// Serves one page; its request has the client and the head as extensions.
+/// Serves one page. Handlers receive the [`Client`] and the [`RequestHead`] as request extensions.
 pub(crate) async fn serve(
     front: &Front,
     stream: Transport,
@@ -47,8 +47,8 @@ pub(crate) async fn serve(
     let (from, to) = split(stream);
     let io = TokioIo::new(join(Cursor::new(read).chain(from), to));
     let mut builder = http1::Builder::new();
-    // The next request on the connection may be for a stream, which is not hyper's.
-    // A client that closed only its sending side gets its page too.
+    // Keep-alive is off, because the next request may be for a stream, which hyper cannot serve.
+    // A client that closed only its sending side still gets its page.
     builder.keep_alive(false).half_close(true).timer(TokioTimer::new()).header_read_timeout(HEAD_LIMIT);
     let (pages, visit) = (&TowerToHyperService::new(front.pages().clone()), &Mutex::new(visit));
     let (client, head) = (&client, &head);
@@ -58,14 +58,14 @@ pub(crate) async fn serve(
         let mut response = pages.call(request).await?;
         add_hsts(front, client, response.headers_mut());
         let (status, bytes) = (response.status().as_u16(), response.body().size_hint().lower());
-        visit.lock().expect("nothing panics while it holds the visit").answered(status, bytes);
+        visit.lock().expect("no thread panics while it holds this lock").answered(status, bytes);
         Ok::<_, Infallible>(response)
     });
     let connection = builder.serve_connection(io, noted);
     match timeout(PAGE_LIMIT, connection).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => Err(FrontError::Io(std::io::Error::other(error))),
-        Err(_) => Err(FrontError::Slow { what: "taking the page" }),
+        Err(_) => Err(FrontError::Slow { what: "reading the page" }),
     }
 }
 
@@ -79,21 +79,21 @@ fn add_hsts(front: &Front, client: &Client, headers: &mut hyper::HeaderMap) {
     }
 }
 
-/// Whether a request is for the page that balancers ask for all the time.
+/// Whether this is a health check, which load balancers send constantly.
 pub(crate) fn is_health(head: &RequestHead) -> bool {
     head.method == "GET" && head.path == HEALTH_PATH
 }
 
-/// The last answers to that, without TLS and with it, and when they were made.
+/// The latest health responses, without and with TLS, and when each was made.
 #[derive(Default)]
 pub(crate) struct Health([Mutex<Option<Made>>; 2]);
 
 type Made = (Instant, Vec<u8>);
 
 impl Health {
-    /// The whole answer; one serves all who ask in the same moment.
+    /// The health response. Requests that arrive at the same moment share one response.
     pub(crate) async fn answer(&self, front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
-        let last = || self.0[usize::from(client.is_secure)].lock().expect("nothing panics while it holds the answer");
+        let last = || self.0[usize::from(client.is_secure)].lock().expect("no thread panics while it holds this lock");
         let fresh = last().clone().filter(|(made, _)| made.elapsed() < HEALTH_FRESH);
         if let Some((_, answer)) = fresh {
             return Ok(answer);
@@ -104,7 +104,7 @@ impl Health {
     }
 }
 
-/// By the same router as all pages, without a server of hyper's for one line.
+/// Calls the router directly, which avoids setting up a hyper connection for one line.
 async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
     let mut request = hyper::Request::new(axum::body::Body::empty());
     *request.uri_mut() = hyper::Uri::from_static(HEALTH_PATH);
@@ -124,3 +124,5 @@ async fn health(front: &Front, client: &Client) -> Result<Vec<u8>, FrontError> {
     answer.extend_from_slice(&body);
     Ok(answer)
 }
+
+//~ PAGE_LIMIT>PAGE_TIMEOUT HEAD_LIMIT>HEAD_TIMEOUT HEALTH_FRESH>HEALTH_CACHE_TTL Health>HealthCache Made>CacheEntry noted>service

@@ -1,52 +1,56 @@
-//! What players cannot follow, by what they say of themselves (measured: `docs/design.md`).
+//! Detects from a request which stream changes its player cannot decode. `docs/architecture.md` has the measurements.
 
 use autoradio_icy::head::RequestHead;
 use autoradio_media::Change;
 use serde::{Deserialize, Serialize};
 
-/// The newest libavformat that was found to follow (ffmpeg 7.0). That of 9.0 hands Vorbis' new codebooks to nobody, and gives up where
-/// rate or channels change.
+/// The newest libavformat that is known to follow changes (ffmpeg 7.0). The version in ffmpeg 9.0 does not pass new
+/// Vorbis
+/// codebooks to the decoder, and stops when the sample rate or the channels change.
 const LAVF_FOLLOWS: u32 = 61;
-/// Who asks for no more only looks what is there.
+/// A request for a range that ends at or before this byte is a probe.
 const PROBE_BYTES_MAX: u64 = 1024;
 
-/// Which player it is, as far as it matters.
+/// The limitations of a player.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Player {
-    /// It plays the first of several Ogg streams, and falls silent.
+    /// The player plays only the first stream of an Ogg chain, and then falls silent.
     pub(crate) one_chain: bool,
-    /// It makes noise of a stream with another setup, or falls silent.
+    /// The player produces noise or silence when the codec setup changes.
     one_setup: bool,
-    /// It ends with an error where the format changes, or falls silent.
+    /// The player fails or falls silent when the format changes.
     one_format: bool,
-    /// The same where MP3 or AAC do.
+    /// The player fails or falls silent when the format of MP3 or AAC frames changes.
     #[serde(default)]
     one_rate: bool,
-    /// Apple's players ask for two bytes, and then for the stream over another connection, while the first one loads on: one person
-    /// was two listeners. (Answered with those two bytes, phones ask for no titles the second time.)
+    /// The request is a probe, and does not count as a listener. Apple's players request two bytes, then open a second
+    /// connection for
+    /// the stream while the first keeps loading. (If the probe gets only its two bytes, phones request no titles the
+    /// second time.)
     pub(crate) is_probe: bool,
 }
 
 impl Player {
-    /// A transcoder of this node: it connects again at once, is no person, and needs no titles.
+    /// A transcoder of this node. It reconnects at once, does not count as a listener, and needs no titles.
     pub(crate) const TRANSCODER: Self =
         Self { one_chain: true, one_rate: false, one_setup: true, one_format: true, is_probe: true };
 
-    /// The one that asks, at a mount for which it may be set whether Ogg is sent as a `chain`.
+    /// Detects the player of a request. `chain` is the mount's setting for whether Ogg is sent as a chain.
     pub(crate) fn of(head: &RequestHead, chain: Option<bool>) -> Self {
         let agent = head.user_agent();
         let lavf = agent.strip_prefix("Lavf/").and_then(|version| version.split('.').next()?.parse::<u32>().ok());
-        // Browsers say what a request is for over HTTPS only. A page's script that decodes by itself wants the titles.
+        // Browsers send `Sec-Fetch-Dest` only over HTTPS. A script that decodes the stream itself wants the titles.
         let is_browser = match head.header("sec-fetch-dest") {
             Some(destination) => destination != "empty",
             None => agent.starts_with("Mozilla/"),
         };
         let range_end = head.header("range").and_then(|range| range.strip_prefix("bytes=0-")?.parse::<u64>().ok());
-        // A page hears of the end, and connects again.
+        // A web page sees the stream end, and reconnects.
         let is_lost = is_browser || lavf.is_some_and(|version| version > LAVF_FOLLOWS);
         Self {
             one_chain: !asked_chain(head).or(chain).unwrap_or(!is_browser || head.wants_icy_metadata()),
-            // mpv does not say whose libavformat it has. Noise is worse than an end, after which it plays the list's next entry.
+            // mpv does not report its libavformat version. Noise is worse than a disconnect, after which mpv plays the
+            // next playlist entry.
             one_setup: is_lost || ["mpv", "VLC/", "MPlayer"].iter().any(|name| agent.contains(name)),
             one_format: is_lost || agent.contains("VLC/"),
             one_rate: is_browser || agent.contains("VLC/"),
@@ -54,9 +58,11 @@ impl Player {
         }
     }
 
-    /// Whether it is better off with one chain in this codec (`ogg opus …`), unless that was decided: mplayer ends at the second stream of
-    /// all but Vorbis, libavformat hands FLAC's headers to the decoder, and shows no title for it, and VLC drops the first second of each
-    /// stream of FLAC.
+    /// Whether the player needs a single Ogg stream for this codec (`ogg opus …`), unless the URL or the mount decides.
+    /// MPlayer stops
+    /// at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and shows no
+    /// title. VLC drops
+    /// the first second of each FLAC stream.
     pub(crate) fn stumbles(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
         let is = |name| head.user_agent().starts_with(name);
         let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));
@@ -67,7 +73,7 @@ impl Player {
             }
     }
 
-    /// Whether it plays on after such a change.
+    /// Whether the player keeps playing after this change.
     pub(crate) fn follows(self, change: Change) -> bool {
         match change {
             Change::Setup => !self.one_setup,
@@ -78,7 +84,7 @@ impl Player {
     }
 }
 
-/// What `?chain=` says.
+/// The value of `?chain=`.
 fn asked_chain(head: &RequestHead) -> Option<bool> {
     match head.parameter("chain")? {
         "1" | "true" | "yes" | "on" => Some(true),
@@ -125,7 +131,7 @@ mod tests {
         }
     }
 
-    /// When an encoder came back with another quality, ffmpeg 9 made noise that was many times louder.
+    /// When an encoder reconnected with another quality setting, ffmpeg 9 produced very loud noise.
     #[test]
     fn who_cannot_go_on_is_let_go() {
         let changes = [Change::Setup, Change::Format, Change::Stream];
@@ -145,3 +151,5 @@ mod tests {
         }
     }
 }
+
+//~ LAVF_FOLLOWS>LAVF_VERSION_MAX stumbles>needs_one_chain asked_chain>requested_chain is_lost>cannot_follow who_stumbles_over_a_codecs_chain_gets_none_unless_he_asks>players_that_fail_on_chains_get_one_only_on_request who_cannot_go_on_is_let_go>players_follow_only_the_changes_they_can_decode

@@ -1,4 +1,4 @@
-//! `/PATH.m3u`, `.pls`, `.xspf`: the best nodes in order.
+//! Serves `/PATH.m3u`, `.pls` and `.xspf`, which list the best nodes first.
 
 use autoradio_icy::{
     forwarded::Client,
@@ -21,10 +21,10 @@ use super::{
 };
 use crate::{context::Context, route::PlaylistKind};
 
-/// Nodes that a playlist names: enough for two deaths, and short enough for kitchen radios.
+/// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
 const NODES_MAX: usize = 4;
 
-/// The whole answer to who asks for a playlist.
+/// The response to a request for a playlist.
 pub(crate) async fn answer(
     front: &Front,
     request: &Request,
@@ -50,7 +50,7 @@ pub(crate) async fn answer(
     document(&date::now(), mime, &body, with_body)
 }
 
-/// Where the mount is best heard, in order.
+/// The mount's URLs, best node first.
 pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let view = ctx.view.now();
     let members = nodes_for(ctx, &view, mount).into_iter().filter_map(|id| view.catalog.members.get(&id));
@@ -58,12 +58,13 @@ pub(crate) fn urls_for(ctx: &Context, client: &Client, mount: &MountName) -> Vec
     if ctx.on_air.isolation().is_starved(mount) {
         return if client.is_proxied { Vec::new() } else { urls };
     }
-    // Behind a proxy the nodes' own addresses lead nowhere, and a node that nobody was told of has none: it is named as the player does.
+    // Behind a proxy the nodes' own addresses are unreachable, and a node without a public address has no URL. Use the
+    // request's host then.
     let base = client.base_url().filter(|_| client.is_proxied || urls.is_empty());
     base.map_or(urls, |base| vec![base + &url_path(mount)])
 }
 
-/// The same for who listens here already, and goes on when this node dies.
+/// Like [`urls_for`], with this node last. A listener that is connected here uses the list when this node dies.
 pub(crate) fn urls_with_own_last(ctx: &Context, client: &Client, mount: &MountName) -> Vec<String> {
     let (view, mut urls) = (ctx.view.now(), urls_for(ctx, client, mount));
     let own = view.catalog.members.get(&view.me).and_then(|me| url_at(&view, me, mount, client.is_secure));
@@ -75,7 +76,7 @@ fn url_at(view: &ClusterView, member: &Member, mount: &MountName, is_secure: boo
     Some(base_at(view, member, is_secure)? + &url_path(mount))
 }
 
-/// A node's URL without a path. A client that came by HTTPS is never sent to HTTP: browsers would refuse it.
+/// A node's base URL. An HTTPS client is never sent to HTTP, which browsers would block.
 fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<String> {
     if !is_secure {
         return base_url(member, &view.settings.domain);
@@ -83,7 +84,8 @@ fn base_at(view: &ClusterView, member: &Member, is_secure: bool) -> Option<Strin
     Some(view.loads.get(&member.id)?.load.https.url.clone()).filter(|base| !base.is_empty())
 }
 
-/// The URL, without a path, of the node for a listener that this one has only `room` for. The listener counts for that node from now on.
+/// The base URL of a node with more room than this node's `room`. The listener counts towards that node's load from now
+/// on.
 pub(crate) fn other_node(front: &Front, mount: &MountName, is_secure: bool, room: Room, seed: u64) -> Option<String> {
     let view = front.context().view.now();
     let base_of = |node: &NodeId| base_at(&view, view.catalog.members.get(node)?, is_secure);

@@ -1,4 +1,4 @@
-//! A listening socket: its options, and when it is looked at.
+//! A listening socket: its options, and when it is polled.
 
 use std::{
     io,
@@ -16,41 +16,45 @@ use tokio::{
 
 use super::{accept_batching::Batch, socket::unless_blocked};
 
-/// A connection that is silent is probed after this and each further `KEEP_ALIVE_EVERY`; a machine that died without a
-/// word is noticed this way while nothing is written.
+/// TCP keepalive probes an idle connection after this time, and then at each `KEEP_ALIVE_INTERVAL`. This detects a dead
+/// host while
+/// nothing is written.
 const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
-/// What is written and not acknowledged for so long ends a connection.
+/// A connection fails when written data stays unacknowledged for this long.
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(30);
 
-/// What the kernel holds for a client that does not read (it counts its own bookkeeping, so about half of this is audio):
-/// a quarter of a minute at 128 kbit/s, and enough for 10 Mbit/s to another continent. Left alone it grows to megabytes a
-/// listener, and one that stopped reading would not be noticed for minutes.
+/// The kernel's send buffer. About half of it holds audio and the rest is overhead. That is 15 s at 128 kbit/s, and
+/// enough for
+/// 10 Mbit/s to another continent. With autotuning the buffer grows to megabytes per listener, and a listener that
+/// stopped reading
+/// would go unnoticed for minutes.
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 
-/// As many wait to be accepted as the system allows (`net.core.somaxconn`): who finds no room tries again only a second later.
+/// The longest accept queue that the system allows (`net.core.somaxconn`). A client that finds the queue full retries
+/// only after a second.
 const BACKLOG: i32 = i32::MAX;
 
-/// Hands out the connections that come to a socket.
+/// Accepts the connections of one listening socket.
 pub(crate) struct Port<'a> {
     listener: &'a TcpListener,
-    /// `None` in a pause, and while pauses follow each other: else each newcomer would wake the runtime.
+    /// `None` during a pause and between consecutive pauses, so that new connections do not wake the runtime.
     registered: Option<AsyncFd<BorrowedFd<'a>>>,
     batch: Batch,
 }
 
 impl<'a> Port<'a> {
-    /// Of a socket that is set not to block.
+    /// `listener` must be non-blocking.
     pub(crate) fn new(listener: &'a TcpListener) -> Self {
         let socket = SockRef::from(listener);
         if let Err(error) = socket.listen(BACKLOG).and_then(|()| prepare(&socket)).and_then(|()| defer_accept(listener))
         {
-            tracing::warn!(%error, "a port's options cannot be set, so that a crowd is let in more slowly");
+            tracing::warn!(%error, "cannot set a listening socket's options; bursts of connections will be accepted more slowly");
         }
         Self { listener, registered: None, batch: Batch::new(Instant::now()) }
     }
 
-    /// The next connection, which does not block. Nothing is lost where this is broken off.
+    /// Returns the next connection, in non-blocking mode. Cancel safe.
     pub(crate) async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
         consume_budget().await;
         loop {
@@ -71,38 +75,39 @@ impl<'a> Port<'a> {
         }
     }
 
-    /// The last connection was a request of HLS, and has its answer.
+    /// Records that the last connection was an HLS request that has been answered.
     pub(crate) fn was_hls(&mut self) {
         self.batch.was_hls();
     }
 
     fn try_accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (socket, from) = SockRef::from(self.listener).accept4(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC)?;
-        // A connection has the options that its port had when it came: only those that waited for this process lack them.
+        // A connection inherits the listening socket's options. Only connections that were queued before this process
+        // started lack them.
         let prepared = socket.tcp_nodelay().and_then(|has| if has { Ok(()) } else { prepare(&SockRef::from(&socket)) });
         let from = prepared.ok().and(from.as_socket()).ok_or(io::ErrorKind::ConnectionAborted)?;
-        // systemd's socket takes IPv4 as IPv6.
+        // systemd's socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
         Ok((socket.into(), SocketAddr::new(from.ip().to_canonical(), from.port())))
     }
 }
 
 #[allow(
     unsafe_code,
-    reason = "tokio's own listener registers each connection, which costs what docs/benchmarks.md says"
+    reason = "tokio's listener registers every connection with epoll; docs/benchmarks.md has the cost"
 )]
 fn register(listener: BorrowedFd<'_>) -> io::Result<AsyncFd<BorrowedFd<'_>>> {
-    // SAFETY: a borrowed descriptor stays open, and the same, for as long as it is borrowed.
+    // SAFETY: a borrowed descriptor stays open and refers to the same socket while it is borrowed.
     Ok(unsafe { AsyncFd::register_with_interest(listener, Interest::READABLE) }?)
 }
 
-/// Has a connection accepted when its first bytes are there, or after a second: one waking in place of two.
+/// Defers accepting a connection until its first bytes arrive, or for one second. This saves one of two wakeups.
 #[allow(
     unsafe_code,
-    reason = "neither socket2 nor rustix has TCP_DEFER_ACCEPT, which saves a tenth of a short answer's time"
+    reason = "neither socket2 nor rustix has TCP_DEFER_ACCEPT, which saves a tenth of a short response's time"
 )]
 fn defer_accept(listener: &TcpListener) -> io::Result<()> {
     let (seconds, len): (libc::c_int, _) = (1, size_of::<libc::c_int>() as libc::socklen_t);
-    // SAFETY: the kernel reads `len` bytes of `seconds`, which has as many.
+    // SAFETY: the kernel reads `len` bytes from `seconds`, and `len` is the size of `seconds`.
     let result = unsafe {
         libc::setsockopt(
             listener.as_raw_fd(),
@@ -119,7 +124,7 @@ fn prepare(socket: &SockRef<'_>) -> io::Result<()> {
     socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE_AFTER).with_interval(KEEP_ALIVE_EVERY))?;
     socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))?;
-    // Last: who has this has all.
+    // Set this last: `try_accept` takes it as proof that all options are set.
     socket.set_tcp_nodelay(true)
 }
 
@@ -144,3 +149,5 @@ mod tests {
         }
     }
 }
+
+//~ KEEP_ALIVE_EVERY>KEEP_ALIVE_INTERVAL UNACKNOWLEDGED_MAX>ACK_TIMEOUT was_hls>count_hls prepare>set_options a_connection_has_its_options_whether_it_came_before_the_port_had_them_or_after>queued_and_new_connections_get_the_socket_options

@@ -1,4 +1,5 @@
-//! Short answers: made whole, and written at once. After playlists, redirects and `/healthz` a connection is kept if its client wants that.
+//! Writes short responses in one piece. After a playlist, a redirect or `/healthz`, the connection stays open if the
+//! client wants keep-alive.
 
 use std::{
     io::{self, IoSlice},
@@ -22,19 +23,20 @@ use super::{
 };
 use crate::{context::Context, redirect, route::Route};
 
-/// Requests on one connection, as with nginx.
+/// The maximum number of requests per connection, as in nginx.
 pub(crate) const REQUESTS_MAX: u32 = 1_000;
-/// How long a kept connection may be idle. As short as Apache's: a player that reads a playlist until its connection ends waits so long.
+/// The keep-alive timeout. It is as short as Apache's, because some players read a playlist until the connection
+/// closes.
 const IDLE_LIMIT: Duration = Duration::from_secs(5);
-/// How long a short answer may take to be taken.
+/// How long a client may take to read a short response.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
-/// What is read over after a last answer, at most.
+/// The most input that is discarded after the last response.
 const READ_OVER_BYTES_MAX: u64 = 64 * 1024;
-/// The line that each whole answer is made with, and what takes its place on a connection that is kept.
+/// The header line that every complete response has, and its replacement on a keep-alive connection.
 pub(crate) const CLOSE: &str = "Connection: Close\r\n";
 const KEEP: &str = "Connection: keep-alive\r\n";
 
-/// The whole answer to a request, where it is one of those after which another request may come.
+/// The response to a request, if its route allows keep-alive.
 pub(crate) async fn answer(front: &Front, request: &Request, route: &Route) -> Result<Option<Vec<u8>>, FrontError> {
     Ok(match route {
         Route::Playlist { mount, kind, head_only } => {
@@ -48,12 +50,12 @@ pub(crate) async fn answer(front: &Front, request: &Request, route: &Route) -> R
     })
 }
 
-/// Whether a request ends with its head.
+/// Whether a request has no body.
 pub(crate) fn is_whole(head: &RequestHead) -> bool {
     matches!(head.method.as_str(), "GET" | "HEAD") && !head.is_chunked() && head.content_length().unwrap_or(0) == 0
 }
 
-/// Whether the connection stays after this request (RFC 9112 §9.3). A stream of HTTP/2 is one request.
+/// Whether the connection stays open after this request (RFC 9112 §9.3). An HTTP/2 stream carries only one request.
 pub(crate) fn is_kept(ctx: &Context, Request { head, stream, .. }: &Request) -> bool {
     let is_wanted = head.version == Version::Http11 || head.has_token("connection", "keep-alive");
     is_wanted
@@ -63,7 +65,7 @@ pub(crate) fn is_kept(ctx: &Context, Request { head, stream, .. }: &Request) -> 
         && !ctx.handover.closed.is_cancelled()
 }
 
-/// Writes an answer that says that its connection stays.
+/// Writes a response with `Connection: keep-alive`.
 pub(crate) async fn write_kept(request: &mut Request, mut answer: Vec<u8>) -> Result<(), FrontError> {
     if let Some(at) = answer.windows(CLOSE.len()).position(|line| line[0] == b'C' && line == CLOSE.as_bytes()) {
         answer = [&answer[..at], KEEP.as_bytes(), &answer[at + CLOSE.len()..]].concat();
@@ -76,10 +78,11 @@ pub(crate) async fn write_kept(request: &mut Request, mut answer: Vec<u8>) -> Re
     .await
 }
 
-/// What ends a kept connection between two requests. Made once: both are dear to set up, and cheap to look at.
+/// The events that close a keep-alive connection between requests. Both futures are reused, because they are costly to
+/// create and cheap to poll.
 pub(crate) struct Idle<'a> {
     limit: Pin<Box<Sleep>>,
-    /// A hand-over does not wait for the next request.
+    /// A handover does not wait for the next request.
     closed: Pin<Box<WaitForCancellationFuture<'a>>>,
 }
 
@@ -88,7 +91,8 @@ impl<'a> Idle<'a> {
         Self { limit: Box::pin(sleep(IDLE_LIMIT)), closed: Box::pin(ctx.handover.closed.cancelled()) }
     }
 
-    /// Waits for the first bytes of the next request; one that is there already is served, whatever else is.
+    /// Waits for the first bytes of the next request. A request that has already arrived wins over the timeout and the
+    /// handover.
     pub(crate) async fn another_comes(&mut self, stream: &mut Transport, read: &mut BytesMut) -> io::Result<bool> {
         self.limit.as_mut().reset(Instant::now() + IDLE_LIMIT);
         tokio::select! {
@@ -100,7 +104,7 @@ impl<'a> Idle<'a> {
     }
 }
 
-/// Writes an answer and ends the connection.
+/// Writes a response and closes the connection.
 pub(crate) async fn write_last(
     stream: &mut Transport,
     head: &[u8],
@@ -114,8 +118,9 @@ pub(crate) async fn write_last(
         }
         stream.write_all_buf(&mut answer).await?;
         stream.shutdown().await?;
-        // Closing with unread bytes resets the connection, and the client may never see the answer. So what a source sends without
-        // waiting is read over for a moment, and what TLS has to say.
+        // Closing with unread input resets the connection, and the client may never see the response. So briefly
+        // discard what a
+        // source sends without waiting, and any remaining TLS records.
         if may_send_more || !matches!(stream, Transport::Plain(_)) {
             tokio::io::copy(&mut stream.take(READ_OVER_BYTES_MAX), &mut tokio::io::sink()).await?;
         }
@@ -125,10 +130,10 @@ pub(crate) async fn write_last(
 }
 
 async fn in_time(written: impl Future<Output = io::Result<()>>) -> Result<(), FrontError> {
-    Ok(within(ANSWER_LIMIT, "taking the answer", written).await??)
+    Ok(within(ANSWER_LIMIT, "reading the response", written).await??)
 }
 
-/// Does what a client may take so long over. Mostly there is nothing to wait for, and then no clock is read.
+/// Runs `work` with a timeout. The clock is read only if `work` has to wait, which is rare.
 pub(crate) async fn within<T>(
     limit: Duration,
     what: &'static str,
@@ -140,3 +145,5 @@ pub(crate) async fn within<T>(
         () = async { sleep(limit).await } => Err(FrontError::Slow { what }),
     }
 }
+
+//~ IDLE_LIMIT>IDLE_TIMEOUT ANSWER_LIMIT>WRITE_TIMEOUT READ_OVER_BYTES_MAX>DISCARD_BYTES_MAX is_whole>has_no_body is_kept>is_keep_alive write_kept>write_keep_alive another_comes>next_request_arrives in_time>with_write_timeout within>with_timeout Idle>IdleTimer

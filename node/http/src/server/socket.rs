@@ -1,6 +1,7 @@
-//! A TCP connection that the runtime is told of only when it has to be waited for.
+//! A TCP connection that registers with the runtime only when it has to wait.
 //!
-//! Most requests are there when their connection is accepted, and their answer fits the socket: for them epoll is never called.
+//! Most requests have arrived by the time their connection is accepted, and their response fits the send buffer. They
+//! need no epoll call.
 
 use std::{
     io::{self, IoSlice, Read},
@@ -16,23 +17,24 @@ use tokio::{
     net::TcpStream,
 };
 
-/// A connection that does not block.
+/// A non-blocking connection.
 pub(crate) enum Socket {
-    /// Nothing was waited for yet. It is read so only once: who sends without a pause must give others their turn.
+    /// No operation has had to wait yet. Only one read is allowed in this state, so that a client that sends
+    /// continuously cannot starve others.
     Unregistered { stream: std::net::TcpStream, was_read: bool },
-    /// The runtime has it.
+    /// Registered with the runtime.
     Registered(TcpStream),
-    /// The runtime could not take it, which has closed it.
+    /// Registration failed, which closed the socket.
     Closed,
 }
 
 impl Socket {
-    /// Of a connection that is set not to block.
+    /// `stream` must be non-blocking.
     pub(crate) fn new(stream: std::net::TcpStream) -> Self {
         Self::Unregistered { stream, was_read: false }
     }
 
-    /// Its descriptor, while it has one.
+    /// The descriptor, unless the socket is closed.
     pub(crate) fn fd(&self) -> Option<BorrowedFd<'_>> {
         match self {
             Self::Unregistered { stream, .. } => Some(stream.as_fd()),
@@ -41,7 +43,7 @@ impl Socket {
         }
     }
 
-    /// For who waits for it by other means.
+    /// Returns the plain socket, for a caller that polls it without the runtime.
     pub(crate) fn into_std(self) -> io::Result<std::net::TcpStream> {
         match self {
             Self::Unregistered { stream, .. } => Ok(stream),
@@ -50,12 +52,13 @@ impl Socket {
         }
     }
 
-    /// Sends what fits, so that its last packet waits for the end of the connection and is one with it; how much that was.
+    /// Sends as much as fits with `MSG_MORE`, so that the last data and the FIN share a packet. Returns the number of
+    /// bytes sent.
     pub(crate) fn send_before_end(&self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
         self.try_send(pieces, libc::MSG_MORE).unwrap_or(Ok(0))
     }
 
-    /// `None` where it would have to wait.
+    /// `None` if the call would block.
     fn try_send(&self, pieces: &[IoSlice<'_>], flags: libc::c_int) -> Option<io::Result<usize>> {
         unless_blocked(SockRef::from(&self.fd()?).send_vectored_with_flags(pieces, flags | libc::MSG_NOSIGNAL))
     }
@@ -71,7 +74,7 @@ impl Socket {
     }
 }
 
-/// What came of a call, or `None` where it would have had to wait.
+/// The result of a call, or `None` if the call would block.
 pub(crate) fn unless_blocked<T>(done: io::Result<T>) -> Option<io::Result<T>> {
     Some(done).filter(|done| !done.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock))
 }
@@ -127,7 +130,7 @@ mod tests {
 
     use super::*;
 
-    /// A socket at which these bytes have arrived, and its other end.
+    /// A socket that has received these bytes, and its peer.
     async fn after(bytes: &[u8]) -> (Socket, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -162,3 +165,5 @@ mod tests {
         assert!(got == sent && matches!(socket, Socket::Registered(_)));
     }
 }
+
+//~ pieces>slices after>socket_with_input a_request_that_is_there_is_answered_without_the_runtime_and_a_second_read_is_not>socket_registers_only_on_the_second_read more_than_fits_is_waited_for_and_arrives_whole>write_larger_than_the_buffer_arrives_complete

@@ -1,4 +1,4 @@
-//! Port 443: opened when there is a certificate; after the handshake a connection is as any other.
+//! The HTTPS port. It opens once there is a certificate. After the handshake, a connection is served like any other.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -29,14 +29,15 @@ use super::{
 };
 use crate::context::Context;
 
-/// How long a client may take over the handshake: three round trips of a bad line.
+/// The timeout of the handshake: three round trips on a bad link.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
-/// How long a client waits for a node that has just started to read its certificate.
+/// How long a client waits for a newly started node to load its certificate.
 const CERTIFICATE_LIMIT: Duration = Duration::from_secs(2);
-/// Before a port that is taken is tried again: the first wait, and the longest.
+/// The first and the longest delay before retrying a port that is in use.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// Serves HTTPS until the node stops. A node without a certificate leaves the port to others, a proxy perhaps.
+/// Serves HTTPS until the node stops. A node without a certificate leaves the port free, for example for a reverse
+/// proxy.
 pub(crate) fn start(front: &Front, door: &ConnectionLimits) {
     let ctx = front.context();
     let config = ctx.certificate.server_config();
@@ -44,7 +45,7 @@ pub(crate) fn start(front: &Front, door: &ConnectionLimits) {
         let given = inherited::tcp_listener(address);
         let given = given.inspect_err(|error| tracing::warn!(%address, %error, "an inherited socket cannot be used"));
         let own = (front.clone(), door.clone(), config.clone(), address, given.ok().flatten());
-        ctx.lasting.keep("the front by TLS", own, |(front, door, config, address, listener), stop| {
+        ctx.lasting.keep("HTTPS server", own, |(front, door, config, address, listener), stop| {
             Box::pin(async move {
                 if listener.is_none() {
                     *listener = stop.run_until_cancelled(bind(front.context(), *address)).await;
@@ -67,7 +68,7 @@ async fn bind(ctx: &Context, address: SocketAddr) -> std::net::TcpListener {
             Err(error) => port_owner::explain(address, error).await,
         };
         let problem =
-            format!("cannot listen for HTTPS on {address}: {reason}; free it, or choose another by --https-listen");
+            format!("cannot listen for HTTPS on {address}: {reason}; free it, or choose another with --https-listen");
         if ctx.https_ports.set(address, Err(problem.clone())) {
             tracing::warn!("{problem}");
         }
@@ -81,11 +82,11 @@ pub(crate) async fn serve(
     (stream, from): (std::net::TcpStream, SocketAddr),
     (guest, request): (Arc<Guest>, TaskTrackerToken),
 ) {
-    // What a handshake needs must not be kept for as long as somebody listens.
+    // Boxed, so that the handshake's memory is freed while a listener stays connected.
     let opened = Box::pin(timeout(HANDSHAKE_LIMIT, handshake(front.context(), config, stream, from))).await;
     let served = match opened {
         Ok(Ok((stream, client))) if stream.is_http2() => {
-            // Its streams are counted.
+            // Each stream takes its own handover token.
             drop(request);
             Box::pin(http2::serve(front, door, Transport::Tls(stream), client, guest)).await
         }
@@ -113,7 +114,7 @@ async fn handshake(
     Ok((Box::new(Encrypted(stream)), Box::new(Client { is_secure: true, ..named.unwrap_or_else(|| Client::at(from)) })))
 }
 
-/// The client that a proxy names by the PROXY protocol, if it does. Nothing beyond its header is taken from the socket.
+/// Reads the PROXY header, if there is one, and returns the client that it names. Consumes no bytes after the header.
 async fn proxied(stream: &mut TcpStream) -> io::Result<Option<Client>> {
     let (mut seen, mut piece) = (Vec::new(), [0; 256]);
     loop {
@@ -151,3 +152,5 @@ mod tests {
         }
     }
 }
+
+//~ HANDSHAKE_LIMIT>HANDSHAKE_TIMEOUT CERTIFICATE_LIMIT>CERTIFICATE_TIMEOUT door>limiter guest>permit proxied>read_proxy_header piece>buffer given>inherited_socket the_handshake_is_left_whole_with_a_proxys_header_and_without>reading_the_proxy_header_leaves_the_handshake_intact

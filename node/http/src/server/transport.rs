@@ -1,4 +1,4 @@
-//! What a request and its answer travel over.
+//! The byte stream under a request: TCP, TLS or an HTTP/2 stream.
 
 use std::{
     io,
@@ -15,13 +15,13 @@ use tokio_rustls::server::TlsStream;
 
 use super::{http2, socket::Socket};
 
-/// What a request and its answer travel over. What is written may be held back until it is flushed.
+/// The byte stream under a request. Writes may be buffered until they are flushed.
 pub(crate) enum Transport {
-    /// A connection as it is.
+    /// A plain TCP connection.
     Plain(Socket),
-    /// One with TLS.
+    /// A TLS connection.
     Tls(Box<Encrypted>),
-    /// One of the streams of a connection.
+    /// One stream of an HTTP/2 connection.
     Http2(Box<http2::Stream>),
 }
 
@@ -35,13 +35,13 @@ impl Encrypted {
 }
 
 impl Drop for Encrypted {
-    /// Sends `close_notify` if the socket takes it now: without it clients take an answer's end for an error.
+    /// Sends `close_notify` if that needs no waiting. Without it, clients treat the end of the response as an error.
     fn drop(&mut self) {
         let _tried = Pin::new(&mut self.0).poll_shutdown(&mut Context::from_waker(Waker::noop()));
     }
 }
 
-/// Does the same to whatever it is.
+/// Evaluates `$call` on the stream of whichever variant this is.
 macro_rules! inner {
     ($transport:expr, $stream:ident => $call:expr) => {
         match $transport.get_mut() {
@@ -56,7 +56,7 @@ macro_rules! inner {
 }
 
 impl Transport {
-    /// The socket, where the request has one to itself: for its options, not for its bytes.
+    /// The socket, unless other requests share it. Use it for socket options only, not for IO.
     pub(crate) fn socket(&self) -> Option<BorrowedFd<'_>> {
         match self {
             Self::Plain(socket) => socket.fd(),
@@ -65,7 +65,7 @@ impl Transport {
         }
     }
 
-    /// The socket, where another process could go on with it.
+    /// The socket, if another process could continue the connection.
     pub(crate) fn into_plain(self) -> Result<Socket, Self> {
         match self {
             Self::Plain(stream) => Ok(stream),
@@ -76,7 +76,7 @@ impl Transport {
 
 impl AsyncRead for Transport {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        // Most encoders end without `close_notify`, and a stream may end anywhere.
+        // Most encoders close without `close_notify`, and a stream may end at any point, so truncation is not an error.
         let is_end = |error: io::Error| if error.kind() == io::ErrorKind::UnexpectedEof { Ok(()) } else { Err(error) };
         inner!(self, stream => Pin::new(stream).poll_read(cx, buffer)).map(|read| read.or_else(is_end))
     }
@@ -87,7 +87,7 @@ impl AsyncWrite for Transport {
         inner!(self, stream => Pin::new(stream).poll_write(cx, bytes))
     }
 
-    /// So that a frame of HTTP/2 is one record, and one call of the system.
+    /// Vectored, so that an HTTP/2 frame takes one TLS record and one system call.
     fn poll_write_vectored(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -108,3 +108,5 @@ impl AsyncWrite for Transport {
         inner!(self, stream => Pin::new(stream).poll_shutdown(cx))
     }
 }
+
+//~ Encrypted>TlsConnection pieces>slices

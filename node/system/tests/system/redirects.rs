@@ -44,7 +44,7 @@ fn a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it() {
     let live = cluster.create_mount(1, "/live.mp3");
     wait_answer(&cluster, "-X SOURCE http://host1/live.mp3", " 307 ");
     let _redirected = Tone::start(&cluster.testbed, Encoding::Mp3, &live, Host::Node(1), 400);
-    cluster.wait_log(1, "source sent to an Icecast");
+    cluster.wait_log(1, "source redirected to an Icecast");
     let mut listeners = [2, 3].map(|n| {
         let url = format!("http://10.77.0.{n}:8000/live.mp3");
         wait_answer(&cluster, &url, " 200 OK");

@@ -1,4 +1,4 @@
-//! HTTP/2: each of its streams is served as a connection of HTTP/1.0 would be, with a place of its own.
+//! HTTP/2. Each stream carries one request and has its own connection permit.
 
 mod head;
 mod stream;
@@ -22,17 +22,17 @@ use super::{
     transport::Transport,
 };
 
-/// Requests at a time on one connection: the least that RFC 9113 advises.
+/// Concurrent requests per connection: the minimum that RFC 9113 recommends.
 const STREAMS_MAX: u32 = 100;
-/// What a client may send ahead, as the kernel holds of a plain source.
+/// The flow control window. It matches what the kernel buffers for a source on plain TCP.
 const WINDOW_BYTES: u32 = 256 * 1024;
-/// What is held for a stream beyond the socket's own buffer: one chunk.
+/// The send buffer per stream, in addition to the socket's buffer: one chunk.
 const SEND_BUFFER_BYTES: usize = 64 * 1024;
-/// A connection without a request is ended after so long.
+/// A connection without requests is closed after this time.
 const IDLE_LIMIT: Duration = Duration::from_secs(30);
-/// How long requests have to end when their connection has.
+/// How long requests may take to finish after their connection has closed.
 const END_LIMIT: Duration = Duration::from_secs(5);
-/// How often it is looked whether a request has become a listener or a source.
+/// How often to check whether a request has become a listener or a source.
 const STAYS_EVERY: Duration = Duration::from_millis(250);
 
 /// Serves a connection until it ends.
@@ -63,9 +63,10 @@ pub(crate) async fn serve(
             accepted = connection.accept() => match accepted {
                 None => break Ok(()),
                 Some(Err(error)) => break Err(std::io::Error::other(error).into()),
-                // Streams that the client has reset count for it no more, and here until their work has ended.
+                // A stream that the client has reset no longer counts against its limit, but counts here until its task
+                // ends.
                 Some(Ok((request, respond))) if guest.work().is_some() && requests.len() < 2 * STREAMS_MAX as usize => {
-                    // A player that kept the connection would wait on it when this machine has died.
+                    // Close after HLS: a player that kept the connection would hang on it if this machine died.
                     if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }
@@ -82,7 +83,7 @@ pub(crate) async fn serve(
         }
     };
     drop(connection);
-    // Each sees its stream end: a source gives its claim back.
+    // Let each handler see its stream end, so that a source releases its claim.
     let _or_aborted = timeout(END_LIMIT, async { while requests.join_next().await.is_some() {} }).await;
     ended
 }
@@ -90,7 +91,7 @@ pub(crate) async fn serve(
 async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: Box<Client>, connection: Arc<Guest>) {
     let _request = front.context().handover.request();
     let Ok(guest) = door.enter(Some(client.address.ip())).await.map(Arc::new) else { return };
-    // The connection keeps its place for a listener or a source, and for no other request.
+    // Only a listener or a source protects the connection from eviction.
     let keep_place = async {
         while !guest.stays() {
             sleep(STAYS_EVERY).await;
@@ -104,3 +105,5 @@ async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: 
         () = keep_place => {}
     }
 }
+
+//~ IDLE_LIMIT>IDLE_TIMEOUT END_LIMIT>SHUTDOWN_TIMEOUT STAYS_EVERY>PIN_POLL_INTERVAL one>serve_stream door>limiter guest>permit keep_place>protect_connection _place>_busy

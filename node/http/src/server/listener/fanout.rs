@@ -1,4 +1,4 @@
-//! The loops that write to listeners: one for each core, each with a table of its own.
+//! The loops that write to listeners. There is one loop per core, each with its own table.
 
 use std::{
     io,
@@ -21,33 +21,35 @@ use crate::{
     server::{connection::Front, socket::Socket},
 };
 
-/// More would fill no network card better, and each takes a descriptor.
+/// More loops would not fill a network card any better, and each uses a descriptor.
 const LOOPS_MAX: usize = 16;
-/// Listeners that wait for a loop while it writes: a crowd brings some thousand meanwhile. Others keep their tasks for another chunk.
+/// Listeners that can queue for a busy loop; a surge brings a few thousand during one pass. Any others keep their task
+/// for another chunk.
 const WAITING_MAX: usize = 8_192;
-/// How soon it is noticed that a player has hung up.
+/// How often to check for players that have disconnected.
 const HEAR_EVERY: Duration = Duration::from_millis(250);
 
-/// The ways into the loops.
+/// The channels to the loops.
 #[derive(Default)]
 pub(crate) struct Fanout {
     loops: OnceLock<Vec<mpsc::Sender<Row>>>,
     turn: AtomicUsize,
 }
 
-/// Room for one listener on the way into a loop.
+/// A reserved slot in a loop's channel.
 pub(crate) struct Entry<'a>(mpsc::Permit<'a, Row>);
 
 impl Fanout {
-    /// Starts the loops, once. They end with the node.
+    /// Starts the loops, once. They run until the node stops.
     pub(crate) fn start(&self, front: &Front) {
         let start_one = |_| {
             let table = Table::new(front.clone());
-            let table =
-                table.inspect_err(|error| tracing::warn!(%error, "a loop for listeners is missing: they cost more"));
+            let table = table.inspect_err(
+                |error| tracing::warn!(%error, "cannot start a listener loop; listeners will use more CPU"),
+            );
             let (sender, waiting) = mpsc::channel(WAITING_MAX);
             let own = (front.clone(), table.ok()?, waiting);
-            front.context().lasting.keep("a loop of listeners", own, |(front, table, waiting), stop| {
+            front.context().lasting.keep("listener loop", own, |(front, table, waiting), stop| {
                 Box::pin(async move {
                     stop.run_until_cancelled(run(front.context(), table, waiting)).await;
                 })
@@ -58,7 +60,7 @@ impl Fanout {
         self.loops.get_or_init(|| (0..cores.min(LOOPS_MAX)).filter_map(start_one).collect());
     }
 
-    /// Room at the loop whose turn it is, if it has any.
+    /// Reserves a slot at the next loop, round-robin. `None` if that loop's channel is full.
     pub(crate) fn entry(&self) -> Option<Entry<'_>> {
         let loops = self.loops.get()?;
         let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(loops.len())?;
@@ -67,14 +69,14 @@ impl Fanout {
 }
 
 impl Entry<'_> {
-    /// Makes a listener a row.
+    /// Passes the listener to the loop, as a row.
     pub(crate) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
         self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
         Ok(())
     }
 }
 
-/// One loop.
+/// Runs one loop.
 async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>) {
     let (mut sealed, mut orders) = (ctx.on_air.watch_sealed(), ctx.on_air.audience().watch_orders());
     let [mut hear, mut ask] = [HEAR_EVERY, ASK_EVERY].map(|period| {
@@ -88,7 +90,7 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
             Ok(()) = sealed.changed() => table.send_due().await,
             Some(row) = waiting.recv() => table.insert(row),
             _ = hear.tick(), if !table.is_empty() => if let Err(error) = table.hear().await {
-                return tracing::error!(%error, "a loop of listeners cannot hear its sockets");
+                return tracing::error!(%error, "a listener loop cannot poll its sockets");
             },
             Ok(()) = orders.changed() => table.keep_all_where(|row| !row.has_order()).await,
             _ = ask.tick() => table.ask_after().await,
@@ -99,3 +101,5 @@ async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>
         }
     }
 }
+
+//~ HEAR_EVERY>POLL_INTERVAL WAITING_MAX>QUEUE_MAX hear>poll_ticks ask>liveness_ticks Entry>LoopSlot entry>reserve

@@ -1,4 +1,4 @@
-//! Whether a mount is on air for who comes, and how long those who listen wait for a source.
+//! Decides whether a mount is on air for a new listener, and how long connected listeners wait for a source.
 
 use std::time::Duration;
 
@@ -12,25 +12,27 @@ use crate::{
     server::{connection::Front, listener_admission::has_source},
 };
 
-/// For so long after a source has left, new listeners are let in to wait with the others: it may be on its way to another node.
+/// New listeners are still admitted for this long after a source has left, because the source may be reconnecting to
+/// another node.
 pub(crate) const RETURN_LIMIT: Duration = Duration::from_secs(3);
-/// Icecast's time for a source that sends nothing.
+/// Icecast's timeout for a source that sends nothing.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
-/// How long a log without new frames is doubted whose source is elsewhere: by then the other nodes have said how far they are.
+/// How long to wait before trusting a log that gets no frames from a remote source. By then the other nodes have
+/// reported their positions.
 const DOUBT_LIMIT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Whether there is something to be heard, or will be in a moment.
+/// Whether the mount has audio, or will have audio shortly.
 pub(crate) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let ctx = front.context();
     let there = || {
         (has_source(ctx, mount) && !hangs(ctx, mount, settings))
             || !settings.fallback.is_empty()
-            // It is fetched when somebody comes, or about to be.
+            // The relay starts on demand, or is about to start.
             || settings.relay.is_some()
             || ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent < hold)
     };
-    // A claim of this node's without a source is one of its former life, in a catalog that may be as old.
+    // A claim by this node without a local source dates from before a restart, so the catalog may be stale too.
     let is_ours =
         ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
     if !there() || (is_ours && ctx.on_air.get(mount).is_none_or(|live| live.source().is_none())) {
@@ -40,8 +42,9 @@ pub(crate) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount,
     true
 }
 
-/// Whether the source's node says that nothing comes, and none came here for long: who joined would hear old sound, then nothing,
-/// and not try his next URL. Lossless silence looks so too.
+/// Whether the origin reports a stalled source and no frame has arrived here for long. A new listener would hear old
+/// audio, then
+/// nothing, and would not try its next URL. FLAC is exempt, because its silence looks the same.
 fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let at_origin = catalog.origins.get(mount).and_then(|claim| {
@@ -52,17 +55,18 @@ fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
         && ctx.on_air.get(mount).and_then(|live| live.silent_for()).is_some_and(|silent| silent >= HANGS_AFTER)
 }
 
-/// Waits until the log is what is on air now, however long that takes: the caller has the limit.
+/// Waits until the log has reached the live position. The caller must apply a timeout.
 pub(crate) async fn until_current(ctx: &Context, live: &LiveMount) {
     let (began, mut appends) = (Instant::now(), live.appends());
     while !is_current(ctx, live, began.elapsed()) {
-        // The view changes too.
+        // Poll as well, because a change of the view can also end the wait.
         let _nothing_came = timeout(LOOK_EVERY, appends.changed()).await;
     }
 }
 
-/// Whether who has waited so long may start in this log: never in one that is known to be behind or of a show that ended long
-/// ago, and after a moment in one that only may be behind, since its source may be silent.
+/// Whether a listener that has waited for `waited` may start in this log. Never if the log is known to lag, or its show
+/// ended
+/// long ago. A log that only might lag is accepted after a short wait, because its source may just be sending nothing.
 pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
     if live.is_behind(&ctx.view.now()) {
         return false;
@@ -81,7 +85,7 @@ pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> b
     }
 }
 
-/// Whether a show has ended, and the mount's fallback is yet to begin: who comes meanwhile waits for it with the others.
+/// Whether a show has ended and the mount's fallback has not started yet. New listeners then wait for the fallback.
 pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
     !settings.fallback.is_empty()
         && !ctx.on_air.isolation().is_starved(live.name())
@@ -89,19 +93,22 @@ pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount)
         && live.silent_for() < Some(hold_of(ctx, live.name()))
 }
 
-/// Whether the mount has a source still that was silent for so long. Not for ever, since a node that is cut off hears of no end.
+/// Whether the mount still has a source after `silent` without frames. The source timeout bounds this, because an
+/// isolated node never learns that a source has left.
 fn has_silent_source(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     has_source(ctx, mount) && ctx.raft.catalog().mounts.get(mount).is_some_and(|mount| silent < source_timeout(mount))
 }
 
-/// Whether listeners stay that have heard nothing for so long.
+/// Whether listeners stay connected after `silent` without audio.
 pub(crate) fn is_held(ctx: &Context, mount: &MountName, silent: Duration) -> bool {
     !ctx.on_air.isolation().is_starved(mount) && (silent < hold_of(ctx, mount) || has_silent_source(ctx, mount, silent))
 }
 
-/// How long listeners of this mount are held now.
+/// How long this mount's listeners currently wait for a source.
 pub(crate) fn hold_of(ctx: &Context, mount: &MountName) -> Duration {
-    // A mount that was made a moment ago may not be in the view yet.
+    // A newly created mount may not be in the view yet.
     let view = ctx.view.now();
     fallback::hold(&view, mount).unwrap_or(view.settings.hold)
 }
+
+//~ RETURN_LIMIT>RECONNECT_GRACE HANGS_AFTER>STALL_TIMEOUT DOUBT_LIMIT>LAG_CHECK_DELAY LOOK_EVERY>POLL_INTERVAL is_heard>is_on_air there>has_audio hangs>is_stalled _nothing_came>_timed_out

@@ -1,4 +1,4 @@
-//! Where a listener is in its stream, to the byte.
+//! A listener's exact position in its stream.
 
 use std::{io::IoSlice, sync::Arc};
 
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::{Head, unsent::Unsent};
 use crate::server::player::Player;
 
-/// What a task, a loop or the next process needs to go on with a listener. As a [`Buf`] it is what is to be written now.
+/// The state that a task, a loop or the next process needs to continue serving a listener. As a [`Buf`], it yields the
+/// bytes to write next.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) session: Arc<Session>,
@@ -19,13 +20,13 @@ pub(crate) struct Progress {
     pub(crate) way: Way,
     pub(crate) content_type: Arc<str>,
     icy: Option<Box<IcyInserter>>,
-    /// What is left of the answer's head.
+    /// The unsent part of the response head.
     head: Bytes,
-    /// What is left of the chunk `number`.
+    /// The unsent part of chunk `number`.
     unsent: Unsent,
     pub(crate) number: u64,
     pub(crate) chain: Chain,
-    /// It goes on with what is on air now, and not with the next chunk.
+    /// The listener continues at the live position instead of the next chunk.
     pub(crate) rejoins: bool,
     pub(crate) visit: Visit,
 }
@@ -49,19 +50,19 @@ impl Progress {
         progress
     }
 
-    /// Whether its answer and its player can go on with this chunk.
+    /// Whether the open response and the player can continue with this chunk.
     pub(crate) fn can_follow(&self, chunk: &Chunk) -> bool {
         chunk.change.is_none_or(|change| self.player.follows(change))
             && (chunk.content_type == self.content_type
                 || Container::same_stream(&chunk.content_type, &self.content_type))
     }
 
-    /// The next chunk is to be written.
+    /// Queues the next chunk.
     pub(crate) fn go_on(&mut self, chunk: &Chunk) {
         self.begin(self.number + 1, chunk);
     }
 
-    /// This is to be written, and then the chunks after `number`. No sound is copied.
+    /// Queues `chunk` as chunk `number`. No audio is copied.
     pub(crate) fn begin(&mut self, number: u64, chunk: &Chunk) {
         (self.number, self.chain) = (number, chunk.chain);
         self.unsent = match &mut self.icy {
@@ -88,7 +89,7 @@ impl Buf for Progress {
     fn advance(&mut self, count: usize) {
         let of_head = count.min(self.head.len());
         if of_head == self.head.len() {
-            // Advanced to its end it would keep its memory.
+            // Advancing to the end would keep the allocation.
             self.head = Bytes::new();
         } else {
             self.head.advance(of_head);
@@ -97,3 +98,5 @@ impl Buf for Progress {
         self.visit.sent(count as u64);
     }
 }
+
+//~ go_on>queue_next begin>queue

@@ -1,19 +1,21 @@
-//! VLC connects again by itself when a stream with a name ends, and feeds what comes to the decoder that it had. Where it was let go since
-//! that decoder cannot follow, it would stutter for good. So that one request is refused: its playlist then goes on.
+//! VLC reconnects automatically when a named stream ends, and feeds the new data to its old decoder. After a format
+//! change it
+//! would stutter forever. So the server rejects that one request, and VLC moves on in its playlist.
 //!
-//! When it begins anew it asks twice, first without `Icy-MetaData`. When it connects again it asks once, with it.
+//! On a fresh start VLC sends two requests, the first without `Icy-MetaData`. On a reconnect it sends one, with that
+//! header.
 
 use std::{collections::HashMap, net::IpAddr, time::Duration};
 
 use autoradio_machine::MountName;
 use tokio::time::Instant;
 
-/// It notices the end when it has played what it holds: a burst, which is 30 s at most.
+/// VLC notices the disconnect after playing its buffer, which holds a burst of at most 30 s.
 const KNOWN_FOR: Duration = Duration::from_secs(40);
-/// Five times the listeners that a node is made for.
+/// Five times the number of listeners that a node is designed for.
 const ENTRIES_MAX: usize = 100_000;
 
-/// The addresses from which a VLC was let go lately.
+/// The addresses at which a VLC was recently disconnected.
 #[derive(Default)]
 pub(crate) struct Reconnects {
     known: HashMap<(MountName, IpAddr), LetGo>,
@@ -22,7 +24,7 @@ pub(crate) struct Reconnects {
 
 struct LetGo {
     at: Instant,
-    /// How many VLCs there have begun anew, and are yet to make their second request.
+    /// The number of VLCs at this address that have started afresh and not yet sent their second request.
     begun_anew: u32,
 }
 
@@ -31,7 +33,7 @@ fn is_vlc(user_agent: &str) -> bool {
 }
 
 impl Reconnects {
-    /// A listener was let go, since the stream has become another.
+    /// Records that a listener was disconnected because the format changed.
     pub(crate) fn let_go(&mut self, mount: &MountName, ip: IpAddr, user_agent: &str, now: Instant) {
         self.forget(now);
         if is_vlc(user_agent) && self.known.len() < ENTRIES_MAX {
@@ -40,7 +42,7 @@ impl Reconnects {
         }
     }
 
-    /// Takes note of a request; whether it is that of a decoder which cannot follow.
+    /// Records a request, and returns whether it comes from a VLC that still has its old decoder.
     pub(crate) fn is_stale(
         &mut self,
         mount: &MountName,
@@ -78,16 +80,16 @@ mod tests {
         it.let_go(&mount, home, VLC, began);
         it.let_go(&mount, other, "Mozilla/5.0", began);
         for (what, after_s, ip, agent, wants_titles, is_stale) in [
-            ("it goes on by itself", 5, home, VLC, true, true),
+            ("automatic reconnect", 5, home, VLC, true, true),
             ("another player", 5, home, "mpv", true, false),
             ("another address", 5, other, VLC, true, false),
-            ("it begins anew", 6, home, VLC, false, false),
-            ("and asks for titles", 6, home, VLC, true, false),
-            ("a second one there goes on by itself", 7, home, VLC, true, true),
-            ("and a third, by a proxy that says IPv6", 7, "::ffff:192.0.2.1".parse().unwrap(), VLC, true, true),
-            ("the second begins anew", 8, home, VLC, false, false),
-            ("and was long in being answered", 17, home, VLC, true, false),
-            ("much later, when its line broke", 40, home, VLC, true, false),
+            ("fresh start, first request", 6, home, VLC, false, false),
+            ("fresh start, second request", 6, home, VLC, true, false),
+            ("a second VLC reconnects", 7, home, VLC, true, true),
+            ("a third, with an IPv4-mapped address", 7, "::ffff:192.0.2.1".parse().unwrap(), VLC, true, true),
+            ("the second VLC starts afresh", 8, home, VLC, false, false),
+            ("its second request is late", 17, home, VLC, true, false),
+            ("reconnect after the entry has expired", 40, home, VLC, true, false),
         ] {
             let now = began + Duration::from_secs(after_s);
             assert_eq!(it.is_stale(&mount, ip, agent, wants_titles, now), is_stale, "{what}");
@@ -95,3 +97,5 @@ mod tests {
         assert!(it.known.is_empty());
     }
 }
+
+//~ KNOWN_FOR>ENTRY_TTL LetGo>Disconnect let_go>record_disconnect begun_anew>fresh_starts forget>expire it#0>entry it#8>reconnects only_the_request_of_a_vlc_that_goes_on_by_itself_is_refused>only_automatic_vlc_reconnects_are_rejected

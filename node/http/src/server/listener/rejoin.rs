@@ -1,4 +1,4 @@
-//! A listener that goes on at another place in its connection: after a pause, or at another mount.
+//! Moves a connected listener to the live position, after a pause or a move to another mount.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::{Ended, Listener, Progress, hold::is_held, join_now};
 use crate::context::Context;
 
 impl Listener {
-    /// Has it hear another mount once its chunk is written.
+    /// Switches the listener to another mount once its current chunk is written.
     pub(crate) fn move_to(&mut self, ctx: &Context, mount: MountName) {
         self.listening = ctx.on_air.listen(&mount, &ctx.raft.catalog()).with_one_chain(self.progress.player.one_chain);
         if let Some(permit) = &mut self.permit {
@@ -26,13 +26,13 @@ impl Listener {
 }
 
 impl Progress {
-    /// Goes on at a whole frame of what is on air now. No burst: the player's buffer is full.
+    /// Continues at a frame boundary at the live position. There is no burst, because the player's buffer is full.
     pub(crate) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
         let began = Instant::now();
         let Joined { mut burst, start: (chain, header_bytes), number } = loop {
             match join_now(ctx, listening, Burst::Of(Duration::ZERO)).await {
                 Ok(joined) => break joined.ok_or(Ended::Deleted)?,
-                // As long as those who have not paused.
+                // Wait as long as listeners that have not paused.
                 Err(_) if is_held(ctx, listening.live().name(), began.elapsed()) => {}
                 Err(_) => return Err(Ended::NoSource),
             }
@@ -48,7 +48,7 @@ impl Progress {
             (_, Container::Ogg) if !self.player.one_chain => {}
             _ => return Err(Ended::Other),
         }
-        // Or the player would show the other mount's.
+        // Without a title, the player would keep showing the previous mount's title.
         burst.title.get_or_insert_default();
         (self.way, self.rejoins) = (listening.way(), false);
         self.begin(number, &burst);

@@ -1,4 +1,4 @@
-//! A listener to which nothing unusual befalls: no task, no timer, no buffer.
+//! A listener in the steady state. It needs no task, timer or buffer.
 
 use std::{io::IoSlice, net::TcpStream};
 
@@ -10,24 +10,25 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::{Listener, task};
 use crate::server::{connection::Front, socket::Socket, transport::Transport};
 
-/// Pieces of one write: the largest chunk with a title each 16,000 bytes has eleven.
+/// Slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven.
 const PIECES_MAX: usize = 12;
 
-/// A listener that has been written all that it has begun.
+/// A listener with no partly written chunk.
 pub(crate) struct Row {
     pub(crate) socket: TcpStream,
     pub(crate) listener: Box<Listener>,
-    /// In the place of that of the task that it had.
+    /// Replaces the handover token of the listener's former task.
     pub(crate) request: TaskTrackerToken,
 }
 
 impl Row {
-    /// Sends the chunk `number`, by one call of the system. False where that was not all: the socket is full or broken, or the
+    /// Sends chunk `number` with one system call. Returns false if the listener needs a task: the socket is full or
+    /// broken, or the
     /// player cannot follow.
     pub(crate) fn send(&mut self, number: u64, chunk: &Chunk) -> bool {
         let progress = &mut self.listener.progress;
         if progress.number >= number {
-            // It came in its burst.
+            // The burst already contained this chunk.
             return true;
         }
         if progress.number + 1 != number || !progress.can_follow(chunk) {
@@ -36,7 +37,7 @@ impl Row {
         progress.go_on(chunk);
         let mut pieces = [IoSlice::new(&[]); PIECES_MAX];
         let count = progress.chunks_vectored(&mut pieces);
-        // A broken socket fails again for the task, which says so.
+        // A broken socket fails again in the task, which logs the error.
         let Ok(sent) = SockRef::from(&self.socket).send_vectored_with_flags(&pieces[..count], libc::MSG_NOSIGNAL)
         else {
             return false;
@@ -45,12 +46,12 @@ impl Row {
         !progress.has_remaining()
     }
 
-    /// Whether an operator wants something of it.
+    /// Whether an operator's command is pending for this listener.
     pub(crate) fn has_order(&self) -> bool {
         self.listener.attendance.as_ref().is_some_and(Attendance::has_order)
     }
 
-    /// Gives it a task, which finds out by itself what the matter is.
+    /// Moves the listener to a task, which detects and handles the cause.
     pub(crate) fn into_task(self, front: &Front) {
         let (Self { socket, listener, request }, own) = (self, front.clone());
         let served = async move {
@@ -66,3 +67,5 @@ impl Row {
         });
     }
 }
+
+//~ PIECES_MAX>SLICES_MAX pieces>slices

@@ -1,4 +1,4 @@
-//! The rows of one loop, by what they are sent. Whatever is unusual about one is not dealt with here: it gets a task.
+//! The rows of one loop, grouped by the chunks that they receive. A row that needs special handling moves to a task.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,12 +15,12 @@ use tokio::task::yield_now;
 use super::{Ended, hold::is_held, row::Row};
 use crate::server::{connection::Front, liveness};
 
-/// Rows that are seen to before other tasks have their turn: about a millisecond.
+/// Rows to process before yielding to other tasks: about a millisecond of work.
 const ROWS_AT_ONCE: usize = 128;
-/// Rows get their tasks so long before their hold ends, since they are looked at only once a second.
+/// Rows move to tasks this long before their hold ends, because they are checked only once a second.
 const HOLD_MARGIN: Duration = Duration::from_millis(1_500);
 
-/// The rows that are sent the same chunks. None of them is behind the cursor.
+/// The rows that receive the same chunks. No row is behind the cursor.
 struct Line {
     cursor: Cursor,
     keys: BTreeSet<usize>,
@@ -31,9 +31,10 @@ pub(crate) struct Table {
     front: Front,
     rows: Slab<Row>,
     lines: BTreeMap<LineId, Line>,
-    /// Tells, by their keys, of sockets that have something to read. Players say nothing, so that this is most often their end.
+    /// Reports readable sockets by row key. Players send nothing, so a readable socket is usually a closed one.
     sockets: Poll,
-    /// Rows that were seen to so far, of whichever lines: many small ones must not hold up more than one large one.
+    /// Rows processed since the last yield, across all groups, so that many small groups block no longer than one large
+    /// group.
     turns: usize,
 }
 
@@ -46,7 +47,7 @@ impl Table {
         self.rows.is_empty()
     }
 
-    /// Sends all rows what has been sealed for them.
+    /// Sends all newly sealed chunks to the rows.
     pub(crate) async fn send_due(&mut self) {
         for id in self.lines.keys().copied().collect::<Vec<_>>() {
             while let Some((number, chunk)) = self.next_chunk(id).await {
@@ -55,7 +56,8 @@ impl Table {
         }
     }
 
-    /// A line's next chunk, with its number. Where none will come, or its hold is about to end, its rows get tasks.
+    /// A group's next chunk and its number. If no more chunks will come, or the hold is about to end, the group's rows
+    /// move to tasks.
     async fn next_chunk(&mut self, id: LineId) -> Option<(u64, Chunk)> {
         let cursor = &mut self.lines.get_mut(&id)?.cursor;
         let stays = match cursor.advance() {
@@ -72,7 +74,7 @@ impl Table {
         None
     }
 
-    /// Goes through these rows; those of which `is_usual` says no get tasks.
+    /// Calls `is_usual` on these rows, and moves a row to a task if it returns false.
     async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
         for key in keys {
             if !is_usual(&mut self.rows[key]) {
@@ -85,12 +87,12 @@ impl Table {
         }
     }
 
-    /// The same for all rows.
+    /// Like `keep_where`, for all rows.
     pub(crate) async fn keep_all_where(&mut self, is_usual: impl FnMut(&mut Row) -> bool) {
         self.keep_where(self.rows.iter().map(|(key, _)| key).collect(), is_usual).await;
     }
 
-    /// Gives tasks to the rows whose sockets have something to read.
+    /// Moves rows with readable sockets to tasks.
     pub(crate) async fn hear(&mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(ROWS_AT_ONCE);
         loop {
@@ -105,7 +107,7 @@ impl Table {
         }
     }
 
-    /// Ends the rows whose machines have stopped answering.
+    /// Disconnects the rows whose hosts have stopped responding.
     pub(crate) async fn ask_after(&mut self) {
         for key in 0..self.rows.capacity() {
             if key % ROWS_AT_ONCE == 0 {
@@ -118,7 +120,7 @@ impl Table {
         }
     }
 
-    /// Takes a row in, unless it has missed something on its way here.
+    /// Adds a row, or returns it to a task if it missed a chunk or a command while it was queued.
     pub(crate) fn insert(&mut self, row: Row) {
         let (listening, number) = (&row.listener.listening, row.listener.progress.number);
         let (id, key) = (listening.line_id(), self.rows.vacant_key());
@@ -128,7 +130,7 @@ impl Table {
         }
         let registry = self.sockets.registry();
         if let Err(error) = registry.register(&mut SourceFd(&row.socket.as_raw_fd()), Token(key), Interest::READABLE) {
-            tracing::debug!(%error, "a listener keeps a task");
+            tracing::debug!(%error, "cannot register a listener's socket; the listener keeps its task");
             return row.into_task(&self.front);
         }
         let line = || Line { cursor: listening.cursor(number), keys: BTreeSet::new() };
@@ -151,3 +153,5 @@ impl Table {
         self.lines.get(&id).map(|line| line.keys.iter().copied().collect()).unwrap_or_default()
     }
 }
+
+//~ ROWS_AT_ONCE>ROWS_PER_YIELD Line>Group lines>groups hear>poll_sockets ask_after>drop_dead_rows turns>rows_since_yield

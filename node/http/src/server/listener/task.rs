@@ -1,4 +1,4 @@
-//! A listener that has a task to itself: while it begins, while something unusual befalls it, and always where it has TLS.
+//! Serves a listener in its own task: at the start, during unusual events, and always over TLS.
 
 use std::time::Duration;
 
@@ -19,21 +19,23 @@ use crate::{
     server::{FrontError, carry_over, connection::Front, liveness, transport::Transport},
 };
 
-/// How long a player may take nothing, since it pauses.
+/// How long a paused player may read nothing.
 const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
-/// How often is looked whether a silent source still holds the mount.
+/// How often to check whether a source that sends nothing still holds the mount.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How often a held listener checks whether its mount is starved. Chunks come more often, so a playing mount never does.
 const STARVED_POLL_EVERY: Duration = Duration::from_secs(2);
-/// A player that closed only its sending side (`printf … | nc`) is served on while chunks come. One that is gone looks the
-/// same until it is written to, so that it does not count as a listener while nothing is sent.
+/// A player that closed only its sending side (`printf … | nc`) is served while chunks arrive. A disconnected player looks the same
+/// until a write fails, so a half-closed connection is dropped after this long without a chunk.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
-/// A player says nothing more after its request; one that says more than this is none.
+/// A player sends nothing after its request. A client that sends more than this is disconnected.
 const CHATTER_BYTES_MAX: usize = 16 * 1024;
-/// How long one that cannot be handed over is given to take the rest of its chunk; all others stand still meanwhile.
+/// How long a listener that cannot be handed over may take to read the rest of its chunk. All other listeners wait
+/// meanwhile.
 const DRAIN_LIMIT: Duration = Duration::from_millis(300);
 
-/// Serves a listener until it ends, or becomes a row. One that has just been a row is not `is_usual`: it stays for a chunk at least.
+/// Serves a listener until it ends or becomes a row. `is_usual` is false for a former row, which then keeps its task
+/// for at least one chunk.
 pub(crate) async fn serve(
     front: Front,
     mut stream: Transport,
@@ -56,8 +58,8 @@ pub(crate) async fn serve(
                     listener.attendance = attendance;
                     return Ok(entry.enter(ctx, socket, listener)?);
                 }
-                (Ok(_), _) => unreachable!("only a plain connection asks for a row"),
-                // While the connection stands: VLC is back the moment that it ends.
+                (Ok(_), _) => unreachable!("only a plain connection can become a row"),
+                // Record this before the connection closes, because VLC reconnects immediately.
                 (Err(Ended::Other), _stream) => {
                     let session = &listener.progress.session;
                     front.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
@@ -67,7 +69,7 @@ pub(crate) async fn serve(
             },
         };
         let Order::MoveTo(other) = order else { break Ended::Killed };
-        // First, since the other mount may be the same.
+        // Drop the old entry first, because the target may be the same mount.
         drop(attendance);
         listener.move_to(ctx, other);
     };
@@ -76,7 +78,7 @@ pub(crate) async fn serve(
 }
 
 impl Listener {
-    /// Leaves it to the next process; where that cannot be, its stream ends in order, at a whole frame.
+    /// Passes the listener to the next process. If that is impossible, ends its stream cleanly at a frame boundary.
     async fn hand_over(self: Box<Self>, ctx: &Context, stream: Transport) -> Result<(), FrontError> {
         let Self { mount, listening, mut progress, is_transcoder, .. } = *self;
         match stream.into_plain() {
@@ -91,12 +93,13 @@ impl Listener {
                     write_out(&mut stream, &mut progress).await?;
                     stream.shutdown().await
                 });
-                Ok(drained.await.map_err(|_| FrontError::Slow { what: "taking the last frames" })??)
+                Ok(drained.await.map_err(|_| FrontError::Slow { what: "reading the last frames" })??)
             }
         }
     }
 
-    /// Sends chunk after chunk, until it has all there is and a loop takes it. May be broken off wherever it waits: `progress` is true then.
+    /// Sends chunks until the listener has caught up and a loop has room for it. Cancel safe: `progress` is accurate at
+    /// every await.
     async fn run<'a>(
         &mut self,
         front: &'a Front,
@@ -125,7 +128,7 @@ impl Listener {
             {
                 return Ok(entry);
             }
-            // Who came into a mount that is about to be fetched waits from then on.
+            // For a listener that joined a relay which is still starting, the hold counts from the join.
             let held = |silent: Duration| *is_transcoder || is_held(ctx, mount, silent.min(joined_at.elapsed()));
             match next(stream, listening, progress.number, hold_of(ctx, mount), held).await? {
                 Some(chunk) if progress.can_follow(&chunk) => progress.go_on(&chunk),
@@ -140,7 +143,8 @@ impl Listener {
     }
 }
 
-/// The chunk after `number`; waits for it as long as listeners of this mount are held. `None` where it is kept no more.
+/// Waits for the chunk after `number`, for as long as the mount's listeners are held. `None` if that chunk has left the
+/// buffer.
 async fn next(
     stream: &mut Transport,
     listening: &mut Listening,
@@ -167,7 +171,7 @@ async fn next(
     }
 }
 
-/// Returns when the player is gone, or says things that no player says.
+/// Returns when the player disconnects or sends too much data.
 async fn hangs_up(stream: &mut Transport) {
     let mut left = CHATTER_BYTES_MAX;
     let mut over = [0; 64];
@@ -193,8 +197,10 @@ async fn write(stream: &mut Transport, progress: &mut Progress) -> Result<(), En
     Err(Ended::Slow("it paused for too long"))
 }
 
-/// Where this is broken off, `progress` has what was not written.
+/// Cancel safe: `progress` keeps the unwritten bytes.
 async fn write_out(stream: &mut Transport, progress: &mut Progress) -> std::io::Result<()> {
     stream.write_all_buf(progress).await?;
     stream.flush().await
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL STARVED_POLL_EVERY>STARVED_POLL_INTERVAL CHATTER_BYTES_MAX>EXTRA_INPUT_BYTES_MAX DRAIN_LIMIT>DRAIN_TIMEOUT asked_at>checked_at hangs_up>wait_for_disconnect hung_up>disconnected over>discarded

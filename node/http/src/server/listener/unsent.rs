@@ -1,11 +1,11 @@
-//! What a listener is yet to be sent of a chunk: slices of what all share, with its own titles between them.
+//! The unsent part of a listener's chunk: slices of the shared buffer, with the listener's ICY titles between them.
 
 use std::{collections::VecDeque, io::IoSlice};
 
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-/// Pieces in order, none of them empty. The next process is left them as one.
+/// Non-empty slices, in order. A handover saves them as one byte string.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Bytes", into = "Bytes")]
 pub(crate) struct Unsent(VecDeque<Bytes>);
@@ -51,7 +51,7 @@ impl Buf for Unsent {
             count -= piece.len();
             self.0.pop_front();
         }
-        // Between two chunks a listener keeps no room for pieces.
+        // Free the allocation, so that a listener holds none between chunks.
         *self = Self::default();
     }
 }
@@ -75,3 +75,5 @@ mod tests {
         }
     }
 }
+
+//~ pieces>slices what_is_left_after_any_write_is_saved_as_earlier_versions_saved_it>unsent_bytes_keep_their_saved_format
