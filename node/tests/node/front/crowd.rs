@@ -56,7 +56,7 @@ async fn as_many_listen_as_may_and_the_next_is_told_so() {
         listeners.push(stream);
     }
     let refused = ask(context, "GET /live HTTP/1.0\r\n\r\n").await;
-    assert!(refused.starts_with("HTTP/1.0 503 ") && refused.contains("as many listeners"), "{refused}");
+    assert!(refused.starts_with("HTTP/1.0 503 ") && refused.contains("reached its listener limit"), "{refused}");
     drop(listeners.pop());
     eventually("a place comes back", async || {
         let (_, head) = listener(context, "/live", "").await;
