@@ -1,8 +1,9 @@
-//! Source leases and mount logs: who is the origin, and whose frames are taken (ARCHITECTURE §5.2 and 3).
-//! Claims are those below feature level 4; [`crate::continuity`] simulates the others.
+//! Simulates claims and mount logs, to check invariants 2 and 3 (`docs/architecture.md`).
+//! It covers claims below feature level 4; [`crate::continuity`] simulates the others.
 //!
-//! The claims are the machine's, who may take over is the policy's, and the logs are media's own; only what carries them
-//! about is made anew here, and worse than the fabric: an origin pushes to everybody until it is told to stop.
+//! Claims, takeover rules and mount logs are the product's code. Replication is a model, and is deliberately cruder
+//! than
+//! the real one: an origin pushes to every node until a node rejects its epoch.
 
 use std::{
     collections::BTreeMap,
@@ -25,16 +26,16 @@ use crate::{
 };
 
 const PUSH: Duration = Duration::from_millis(60);
-/// A source that says nothing for so long is gone.
+/// A source that sends nothing for this long counts as disconnected.
 const SOURCE_GONE: Duration = Duration::from_millis(1_200);
-/// How long a holder is asked.
+/// The timeout of a request to another node.
 const ASK_LIMIT: Duration = Duration::from_millis(300);
-/// Before one that did not answer is asked again.
+/// The delay before an unanswered request to the holder is repeated.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 const PUSH_BYTES_MAX: usize = 4 * 1024;
 const CONTENT_TYPE: &str = "audio/mpeg";
 
-/// What all nodes together have put on air.
+/// A global record of all origins and frames.
 #[derive(Clone, Default)]
 pub(crate) struct AirBook(Arc<Mutex<Book>>);
 
@@ -45,7 +46,7 @@ struct Book {
 }
 
 impl AirBook {
-    /// Epochs that had an origin.
+    /// The number of epochs that had an origin.
     pub(crate) fn epochs(&self) -> usize {
         self.0.lock().expect(UNPOISONED).origins.len()
     }
@@ -54,7 +55,7 @@ impl AirBook {
 /// One mount on one node.
 struct Deck {
     log: MountLog,
-    /// The newest epoch that is known here, and the last frame taken.
+    /// The newest epoch that this node knows.
     known: u64,
     last: Option<Position>,
     source: Option<Source>,
@@ -69,7 +70,7 @@ struct Source {
     last_piece: Instant,
 }
 
-/// One life of a node's mounts.
+/// The mounts of one node process.
 pub(crate) struct Air {
     name: String,
     id: NodeId,
@@ -77,7 +78,7 @@ pub(crate) struct Air {
     findings: Findings,
     planted: Planted,
     decks: Mutex<BTreeMap<MountName, Deck>>,
-    /// How far each other node is, as it last said.
+    /// The last position that each other node has reported.
     followers: Mutex<BTreeMap<(MountName, NodeId), Position>>,
     lease: Mutex<Option<LeaseId>>,
 }
@@ -99,7 +100,7 @@ impl Air {
         self.deck(mount, |deck| deck.source.is_some_and(|source| source.last_piece.elapsed() < SOURCE_GONE))
     }
 
-    /// Takes frames from who takes itself for the origin.
+    /// Accepts frames from a node that believes it is the origin.
     pub(crate) fn take(&self, mount: &MountName, starts: Vec<EpochStart>, frames: Vec<Frame>) -> Reply {
         let newest = self.deck(mount, |deck| {
             for start in starts {
@@ -120,7 +121,7 @@ impl Air {
         newest.map_or_else(Reply::Failed, |newest| Reply::Frames { newest })
     }
 
-    /// Looks at a frame that was taken: whatever the log thinks, these must hold.
+    /// Checks the invariants for an accepted frame, independently of the log's own checks.
     fn taken(&self, mount: &MountName, deck: &mut Deck, frame: &Frame) {
         let position = frame.position;
         if position.epoch < deck.known {
@@ -139,7 +140,7 @@ impl Air {
         }
     }
 
-    /// The claim was made: the epoch begins after what is here.
+    /// Begins a claimed epoch at the end of the local log.
     fn begin(&self, mount: &MountName, epoch: u64) -> bool {
         let other = self.book.0.lock().expect(UNPOISONED).origins.insert((mount.clone(), epoch), self.id);
         if let Some(other) = other {
@@ -157,7 +158,7 @@ impl Air {
         })
     }
 
-    /// Appends a source's piece; false where the epoch is over.
+    /// Appends a source's chunk. Returns false if the epoch has ended.
     fn append(&self, mount: &MountName, piece: Bytes) -> bool {
         self.deck(mount, |deck| {
             let Some(source) = deck.source.as_mut() else { return false };
@@ -173,13 +174,13 @@ impl Air {
         })
     }
 
-    /// Ends the source; its epoch, if it had one.
+    /// Removes the source, and returns its epoch if it had one.
     fn end(&self, mount: &MountName) -> Option<u64> {
         self.deck(mount, |deck| deck.source.take()).and_then(|source| source.epoch)
     }
 }
 
-/// A piece of a source that is connected to this node.
+/// Handles a chunk from a source that is connected to this node.
 pub(crate) async fn source(server: &Server, mount: &MountName, piece: Bytes) -> Reply {
     let air = &server.air;
     let known = air.deck(mount, |deck| {
@@ -198,7 +199,7 @@ pub(crate) async fn source(server: &Server, mount: &MountName, piece: Bytes) -> 
 
 async fn give_back(server: &Server, mount: &MountName) {
     if let Some(epoch) = server.air.end(mount) {
-        // The next source asks, and takes over what could not be given back.
+        // If the release fails, the next source queries this node and takes the claim over.
         drop(server.propose(Command::Txn(release_origin(mount, epoch))).await);
     }
 }
@@ -258,7 +259,7 @@ async fn ask(server: &Server, claim: &Claim, mount: &MountName, began: Instant) 
     }
 }
 
-/// The lease that this life's claims hang on.
+/// The lease that this process attaches its claims to.
 async fn lease(server: &Server) -> Option<LeaseId> {
     let known = *server.air.lease.lock().expect(UNPOISONED);
     if known.is_some() {
@@ -273,7 +274,7 @@ async fn lease(server: &Server) -> Option<LeaseId> {
     }
 }
 
-/// Sends what this node has on air to all others, and lets go of sources that are gone or were overtaken.
+/// Pushes this node's frames to all other nodes, and releases sources that are idle or were replaced.
 pub(crate) async fn push(server: Arc<Server>) {
     loop {
         sleep(PUSH).await;
@@ -283,7 +284,7 @@ pub(crate) async fn push(server: Arc<Server>) {
         };
         for (mount, source) in sources {
             let Some(epoch) = source.epoch else { continue };
-            // Its own claim may not be applied here yet: only a newer one tells.
+            // This node's own claim may not be applied yet, so only a newer claim proves a takeover.
             let overtaken = present(&server, &mount).is_some_and(|claim| claim.epoch > epoch);
             if source.last_piece.elapsed() > SOURCE_GONE || (overtaken && !server.planted.no_fence) {
                 give_back(&server, &mount).await;
@@ -316,8 +317,10 @@ async fn push_one(server: Arc<Server>, mount: MountName, id: NodeId, to: usize) 
         Ok(Ok(Reply::Frames { newest: Some(newest) })) => {
             air.followers.lock().expect(UNPOISONED).insert(place, newest);
         }
-        // It knows of a newer epoch.
+        // The other node knows a newer epoch.
         Ok(Ok(Reply::Failed(Failure::Stale))) if !server.planted.no_fence => drop(air.end(&mount)),
         _ => {}
     }
 }
+
+//~ SOURCE_GONE>SOURCE_TIMEOUT ASK_LIMIT>REQUEST_TIMEOUT ASK_EVERY>RETRY_DELAY AirBook>SharedLedger Book>Ledger Deck>MountState deck>mount_state decks>mounts Air>Mounts taken>check_accepted give_back>release_claim last_piece>last_chunk

@@ -1,4 +1,4 @@
-//! One fault at a time, while all else is well: writes must go on within seconds.
+//! Injects one fault at a time into a healthy cluster. Writes must resume within seconds.
 
 use std::collections::BTreeSet;
 
@@ -9,29 +9,29 @@ use crate::{
     world::World,
 };
 
-/// How long a single fault lasts: longer than anything waits for its end.
+/// The duration of a single fault: longer than any timeout.
 const LASTS_MS: std::ops::RangeInclusive<u64> = 3_000..=7_000;
-/// And one that is to end while others make up for it, with what a sync takes then.
+/// The duration of a fault that ends during the failover. `OLD_DISK_SYNC_MS` is the sync time in that case.
 const SHORT_MS: std::ops::RangeInclusive<u64> = 500..=3_500;
 const OLD_DISK_SYNC_MS: std::ops::RangeInclusive<u64> = 90..=110;
-/// How long all is well between two.
+/// The fault-free time between two faults.
 const WELL_MS: u64 = 2_000;
-/// How long no write may be acknowledged after a single fault.
+/// The longest allowed write outage after a single fault.
 const OUTAGE_MS_MAX: u64 = 4_000;
 
-/// A fault that was begun.
+/// The fault in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Alone {
     what: String,
     begun_ms: u64,
     over_ms: u64,
     healed: bool,
-    /// Whether disks are as slow when it is over.
+    /// Whether the disks stay slow after the fault ends.
     on_old_disks: bool,
 }
 
 impl Nemesis {
-    /// Makes a single fault, ends it, waits until all is well, and looks what it cost.
+    /// Starts a single fault, ends it, waits for recovery, and checks the outage.
     pub(crate) fn act_alone(&mut self, world: &mut World) {
         match self.alone.clone() {
             None if world.now_ms >= self.next_ms => self.begin_alone(world),
@@ -85,7 +85,7 @@ impl Nemesis {
             Some(Alone { what, begun_ms, over_ms: begun_ms + lasts_ms, healed: false, on_old_disks: is_short });
     }
 
-    /// It is not heard, or hears nobody; or both.
+    /// Cuts the node's outgoing traffic, its incoming traffic, or both.
     fn cut_off(&mut self, world: &World, victim: usize) {
         let (is_unheard, is_deaf) =
             self.dice.pick(&[(true, false), (false, true), (true, true)]).unwrap_or((true, true));
@@ -98,3 +98,5 @@ impl Nemesis {
         world.shared.net.cut(ways, false);
     }
 }
+
+//~ Alone>ActiveFault LASTS_MS>DURATION_MS WELL_MS>RECOVERY_MS is_unheard>cuts_outgoing is_deaf>cuts_incoming act_alone>act_single begin_alone>begin_single

@@ -1,4 +1,4 @@
-//! Clients that read and write, and remember what they were told; and encoders.
+//! Simulated encoders, and clients that read and write keys and record the results.
 
 use std::{
     collections::BTreeMap,
@@ -23,42 +23,43 @@ use crate::{
     wire::{Failure, Place, Reply, Request},
 };
 
-/// How the clients' keys begin.
+/// The prefix of the clients' keys.
 pub(crate) const KEYS: &str = "key/";
-/// Keys at a time, and how long: short histories are checked soon.
+/// Clients share this many keys and move to new ones every `KEYS_FOR_MS`, because short histories are quick to check.
 const KEYS_AT_ONCE: u64 = 3;
 const KEYS_FOR_MS: u64 = 2_500;
-/// When a client gives up.
+/// A client's request timeout.
 const GIVE_UP: Duration = Duration::from_millis(1_500);
 const THINK_MS: std::ops::RangeInclusive<u64> = 0..=12;
-/// An encoder's pace, and how long it waits for a node that does not take its pieces.
+/// The interval between an encoder's chunks.
 const PIECE_MS: u64 = 80;
-/// How often in a thousand pieces it goes elsewhere for no reason.
+/// The chance per chunk that an encoder moves to another node without a reason.
 const ENCODER_LEAVES_PER_MILLE: u64 = 20;
 const ENCODER_GIVES_UP: Duration = Duration::from_millis(600);
 
-/// A key's value as clients write it.
+/// Parses a value that a client wrote.
 pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
     std::str::from_utf8(bytes).ok()?.parse().ok()
 }
 
-/// What all clients share; clones are one.
+/// State that all clients share. Clones refer to the same state.
 #[derive(Clone)]
 pub(crate) struct Crowd {
     pub(crate) net: Net,
-    /// Who lives where.
+    /// The slot of each node.
     pub(crate) directory: Arc<Mutex<BTreeMap<NodeId, usize>>>,
     pub(crate) stop: Arc<AtomicBool>,
-    /// Those who are still at it.
+    /// The number of clients that are still running.
     pub(crate) at_work: Arc<AtomicU64>,
-    /// Who held locks, and when probes were acknowledged.
+    /// The periods in which clients held locks.
     pub(crate) holds: Arc<Mutex<Vec<Hold>>>,
+    /// The times at which probes were acknowledged.
     pub(crate) acknowledged_ms: Arc<Mutex<Vec<u64>>>,
     history: Arc<Mutex<Vec<Op>>>,
     next_value: Arc<AtomicU64>,
 }
 
-/// Whose turn to ask it is: who led last, as far as one knows.
+/// The node that a client believes to be the leader.
 pub(crate) struct Guess {
     pub(crate) place: usize,
 }
@@ -85,7 +86,7 @@ impl Crowd {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Asks a node, and waits no longer than a client does.
+    /// Sends a request to a node, with the client's timeout.
     pub(crate) async fn ask(&self, place: usize, request: Request) -> Result<Reply, Failure> {
         match timeout(GIVE_UP, self.net.call(Place::Clients, place, request)).await {
             Ok(Ok(Reply::Failed(failure))) => Err(failure),
@@ -94,7 +95,7 @@ impl Crowd {
         }
     }
 
-    /// Who to ask next after a failure.
+    /// Picks the node to try after a failure: the reported leader, or else a random node.
     pub(crate) fn guess_again(&self, guess: &mut Guess, failure: &Failure, dice: &mut Dice) {
         let told = match failure {
             Failure::NotLeader(Some(leader)) => self.directory.lock().expect(UNPOISONED).get(leader).copied(),
@@ -103,13 +104,13 @@ impl Crowd {
         guess.place = told.unwrap_or_else(|| self.anybody(dice));
     }
 
-    /// A place where somebody lives.
+    /// The slot of a random node.
     pub(crate) fn anybody(&self, dice: &mut Dice) -> usize {
         let places: Vec<usize> = self.directory.lock().expect(UNPOISONED).values().copied().collect();
         dice.pick(&places).unwrap_or(0)
     }
 
-    /// One client, until all are stopped.
+    /// Runs one client until the clients are stopped.
     pub(crate) async fn client(self, number: u32, mut dice: Dice) {
         let mut guess = Guess { place: self.anybody(&mut dice) };
         let mut last_seen: BTreeMap<String, Value> = BTreeMap::new();
@@ -144,7 +145,7 @@ impl Crowd {
         }
     }
 
-    /// A source that sends pieces to a node, and goes to another when they are not taken.
+    /// Runs a source that sends chunks to a node, and moves to another node if they are rejected.
     pub(crate) async fn encoder(self, mount: MountName, number: u64, mut dice: Dice) {
         let mut guess = Guess { place: self.anybody(&mut dice) };
         let mut piece = 0u64;
@@ -186,7 +187,7 @@ fn request(key: &str, action: Action) -> Request {
     Request::Propose(Box::new(command))
 }
 
-/// What a client was told, as the checkers take it.
+/// Converts a response to an operation for the checkers.
 fn told(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<Reply, Failure>) -> Op {
     let (mut action, mut revision, mut written_at) = (asked, None, None);
     let outcome = match answer {
@@ -197,7 +198,7 @@ fn told(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<
         Ok(Reply::Proposed { revision: r, response }) => {
             revision = Some(r);
             match response {
-                // Who deletes nothing has read that nothing is there.
+                // A delete that removed nothing counts as a read of a missing key.
                 Response::Delete { deleted: 0, .. } => {
                     action = Action::Read;
                     Outcome::Saw(None)
@@ -213,9 +214,11 @@ fn told(client: u32, key: String, asked: Action, ms: (u64, u64), answer: Result<
                 _ => Outcome::Done,
             }
         }
-        // Nothing was sent, or the node said that it surely did nothing.
+        // Nothing was sent, or the node confirmed that it applied nothing.
         Err(Failure::Unreachable | Failure::NotLeader(_) | Failure::NoQuorum | Failure::Refused(_)) => Outcome::Refused,
         _ => Outcome::Unknown,
     };
     Op { client, key, action, called_us: ms.0 * 1_000, ended_us: ms.1 * 1_000, outcome, revision, written_at }
 }
+
+//~ GIVE_UP>REQUEST_TIMEOUT PIECE_MS>CHUNK_MS ENCODER_GIVES_UP>ENCODER_TIMEOUT Crowd>Clients Guess>LeaderGuess at_work>running anybody>random_node told#0>reported told#3>to_operation dice>rng

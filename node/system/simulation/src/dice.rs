@@ -1,10 +1,10 @@
-//! Everything that is random, from a seed.
+//! The seeded RNG behind all random choices.
 
 use std::ops::{Deref, DerefMut, RangeInclusive};
 
 use autoradio_placement::seeded_hash::{self, mix};
 
-/// A stream of numbers from a seed, with what a simulation asks of it.
+/// A seeded RNG with helpers for the simulation.
 #[derive(Clone, Debug)]
 pub(crate) struct Dice(seeded_hash::Dice);
 
@@ -23,7 +23,7 @@ impl DerefMut for Dice {
 }
 
 impl Dice {
-    /// A stream for a purpose of its own: what one draws does not move the other.
+    /// Derives a separate RNG for each purpose, so that drawing from one does not affect the others.
     pub(crate) fn of(seed: u64, purpose: &str, number: u64) -> Self {
         let hash = purpose.bytes().fold(seed ^ mix(number), |h, b| mix(h ^ u64::from(b)));
         Self(seeded_hash::Dice::new(hash))
@@ -34,7 +34,7 @@ impl Dice {
         start + self.below(end.saturating_sub(start) + 1)
     }
 
-    /// True so many times in a thousand.
+    /// Returns true with a probability of `per_mille` in a thousand.
     pub(crate) fn chance(&mut self, per_mille: u64) -> bool {
         self.below(1_000) < per_mille
     }
@@ -44,3 +44,5 @@ impl Dice {
         items.get(at).copied()
     }
 }
+
+//~ Dice>Rng

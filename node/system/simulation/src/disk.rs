@@ -15,15 +15,15 @@ use tokio::sync::Notify;
 
 use crate::{dice::Dice, net::UNPOISONED, scenario::Planted};
 
-/// What a sync takes, and how often in a thousand times and how much longer a slow one.
+/// The duration of a normal sync. The next two constants describe occasional slow syncs.
 const SYNC_MS: RangeInclusive<u64> = 1..=4;
 const SLOW_SYNC_PER_MILLE: u64 = 15;
 const SLOW_SYNC_MS: RangeInclusive<u64> = 40..=150;
-/// How often it is looked whether a disk that hangs goes on.
+/// How often a hanging sync checks whether the disk has recovered.
 const HANGS_FOR: Duration = Duration::from_millis(10);
-/// How long what was acknowledged too early is not durable, where that is planted.
+/// With `Planted::ack_before_sync`, the time until an acknowledged write becomes durable.
 const LATE_SYNC_MS: u64 = 250;
-/// The vote's cell; the store's own name for it.
+/// The key under which the store keeps the vote.
 const VOTE: &[u8] = b"vote";
 
 type Cells = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -57,23 +57,23 @@ impl Trees {
 }
 
 struct Inner {
-    /// What the program sees.
+    /// The data that reads return.
     seen: Trees,
-    /// What a crash leaves.
+    /// The data that survives a crash.
     durable: Trees,
     /// Written, and not durable yet.
     pending: VecDeque<(Tree, Vec<Cell>)>,
     waiting: Vec<Done>,
     /// Snapshots: they are synced before the write returns.
     files: BTreeMap<String, Vec<u8>>,
-    /// Whether nothing gets there.
+    /// Whether syncs are blocked.
     hangs: bool,
-    /// What each sync takes, where the disk is slow.
+    /// The duration of each sync while the disk is slow.
     slowed: Option<RangeInclusive<u64>>,
     dice: Dice,
 }
 
-/// A disk; clones are one.
+/// A simulated disk. Clones refer to the same disk.
 #[derive(Clone)]
 pub(crate) struct SimDisk {
     inner: Arc<Mutex<Inner>>,
@@ -100,7 +100,7 @@ impl SimDisk {
         f(&mut self.inner.lock().expect(UNPOISONED))
     }
 
-    /// What syncs while a node lives: one sync at a time serves all who wait, as the store's own thread does.
+    /// Runs syncs while the node is up. One sync serves all waiting callers, as in the store's own sync thread.
     pub(crate) async fn serve(self) {
         loop {
             self.wanted.notified().await;
@@ -120,17 +120,17 @@ impl SimDisk {
         }
     }
 
-    /// From now on no sync ends, or all do again.
+    /// Blocks or unblocks all syncs.
     pub(crate) fn set_hanging(&self, hangs: bool) {
         self.with(|inner| inner.hangs = hangs);
     }
 
-    /// From now on each sync takes so long; `None`: as usual.
+    /// Sets the duration of each sync. `None` restores the normal duration.
     pub(crate) fn set_slowed(&self, slowed: Option<RangeInclusive<u64>>) {
         self.with(|inner| inner.slowed = slowed);
     }
 
-    /// The node was killed, or the power went: some first part of what was not synced may have reached the disk.
+    /// Simulates a crash or power failure. A random prefix of the unsynced writes survives.
     pub(crate) fn crash(&self) {
         self.with(|inner| {
             let reached = inner.dice.below(inner.pending.len() as u64 + 1);
@@ -141,7 +141,7 @@ impl SimDisk {
         });
     }
 
-    /// The entry at an index as a crash would leave it: its bytes, or `None` where a snapshot stands for it.
+    /// The log entry at `index` as it would survive a crash. Returns `Some(None)` if a snapshot covers it.
     pub(crate) fn durable_entry(&self, index: LogIndex) -> Option<Option<Vec<u8>>> {
         self.with(|inner| {
             let pieces = inner.durable.log.range(index.to_be_bytes().to_vec()..(index + 1).to_be_bytes().to_vec());
@@ -157,11 +157,11 @@ impl SimDisk {
 }
 
 impl Inner {
-    /// Makes the first so many writes durable.
+    /// Makes the first `writes` pending writes durable.
     fn keep(&mut self, writes: usize, planted: Planted) {
         for (tree, cells) in self.pending.drain(..writes.min(self.pending.len())) {
             let cells = if planted.forget_vote && cells.iter().any(|(key, _)| key == VOTE) {
-                // What is durable is what the vote was before this write.
+                // Skip the write, so that the previous vote stays on disk.
                 continue;
             } else {
                 cells
@@ -198,7 +198,7 @@ impl Disk for SimDisk {
                     cells.iter().find_map(|(key, _)| (key == VOTE).then(|| inner.seen.of(tree).get(key)))
                 && let Some(before) = before.cloned()
             {
-                // An older vote has reached the disk in the meantime, by itself.
+                // The previous vote has reached the disk in the meantime, without a sync.
                 inner.durable.write(tree, &[(VOTE.to_vec(), Some(before))]);
             }
             inner.seen.write(tree, &cells);
@@ -298,3 +298,5 @@ mod tests {
         assert_eq!(forgetful.get(Tree::Marks, VOTE).unwrap().as_deref(), Some("1".as_bytes()));
     }
 }
+
+//~ HANGS_FOR>HANG_POLL_INTERVAL dice>rng a_crash_keeps_what_was_synced_and_a_first_part_of_the_rest>crash_keeps_synced_writes_and_a_prefix_of_the_rest planted_faults_lose_what_was_called_durable>planted_faults_lose_synced_writes

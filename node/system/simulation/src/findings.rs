@@ -1,17 +1,17 @@
-//! What the checkers found.
+//! The violations found in a run, and the run's report.
 
 use std::sync::{Arc, Mutex};
 
 use crate::net::UNPOISONED;
 
-/// A run's findings while it runs; the first of a kind counts, the others follow from it.
+/// Collects violations during a run. The first one matters most, because later ones often follow from it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Findings {
     all: Arc<Mutex<Vec<String>>>,
     histories_only: bool,
 }
 
-/// Beyond so many nothing new is learned.
+/// Further findings would add no information.
 const FINDINGS_MAX: usize = 20;
 
 impl Findings {
@@ -19,7 +19,7 @@ impl Findings {
         Self { all: Arc::default(), histories_only }
     }
 
-    /// Takes in what only who sees inside the nodes can know.
+    /// Records a violation that is only visible in a node's internal state.
     pub(crate) fn inside(&self, what: impl Into<String>) {
         if !self.histories_only {
             self.add(what);
@@ -42,33 +42,35 @@ impl Findings {
     }
 }
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     /// The seed.
     pub seed: u64,
-    /// What must not be and was; empty is right.
+    /// The violations. It is empty if the run passed.
     pub findings: Vec<String>,
-    /// Operations of clients that were answered.
+    /// Client operations that got a response.
     pub answered: usize,
-    /// Operations of clients in all.
+    /// All client operations.
     pub operations: usize,
-    /// Faults that were made.
+    /// The number of injected faults.
     pub faults: usize,
-    /// Times that a node took a snapshot from another.
+    /// How often a node installed another node's snapshot.
     pub snapshots_taken: usize,
     /// Members added and removed.
     pub membership_changes: usize,
-    /// Source leases that changed hands.
+    /// The number of mount epochs that had an origin.
     pub epochs: usize,
-    /// Locks that were held.
+    /// How often a client held a lock.
     pub holds: usize,
-    /// The longest time without an acknowledged write after a fault that came alone, in milliseconds.
+    /// The longest write outage after a single fault, in milliseconds.
     pub longest_outage_ms: u64,
-    /// Events of the trace.
+    /// The number of events in the trace.
     pub events: u64,
     /// The trace's hash: equal for equal runs.
     pub trace: u64,
-    /// The events, where they are to be kept: time, hash of all up to it, and what it was.
+    /// With `Events::Kept`, one line per event: the time, the hash so far, and a description.
     pub lines: Vec<String>,
 }
+
+//~ inside>add_internal

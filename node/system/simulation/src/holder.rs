@@ -1,4 +1,4 @@
-//! Clients that take locks on short leases, and note until when they could be sure of them.
+//! Clients that take locks on short leases, and record the period in which they certainly held each lock.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::{
 
 const LOCKS: u32 = 2;
 const TTL_S: i64 = 2;
-/// A leader's clock may run a little faster than others'.
+/// Slightly less than the TTL, because the leader's clock may run fast.
 const SURE_FOR_US: TimeUs = 1_900_000;
-/// Who was stopped answers late: some wait for that.
+/// Long enough to receive the late responses of a node that was paused.
 const PATIENCE: Duration = Duration::from_secs(6);
 const KEPT_MS: std::ops::RangeInclusive<u64> = 0..=6_000;
 
@@ -34,7 +34,7 @@ struct Holder {
 }
 
 impl Crowd {
-    /// Takes its lock again and again, until all are stopped.
+    /// Takes a lock repeatedly until the clients are stopped.
     pub(crate) async fn holder(self, number: u32, mut dice: Dice) {
         let lock = format!("lock/{}", number % LOCKS);
         let guess = Guess { place: self.anybody(&mut dice) };
@@ -68,7 +68,8 @@ impl Holder {
         }
     }
 
-    /// Takes the lock, keeps it for a while, and gives it back or lets it go; from when until when it was surely its own.
+    /// Takes the lock, holds it for a while, then releases it or lets the lease expire. Returns the period in which the
+    /// lock was certainly held.
     async fn hold(&mut self, lock: &str) -> Option<(TimeUs, TimeUs)> {
         let asked_us = self.now_us();
         let Ok(Response::Lease { id, .. }) = self.propose(Command::LeaseGrant { id: 0, ttl_s: TTL_S }).await else {
@@ -88,14 +89,14 @@ impl Holder {
         while self.now_us() < end_us && !self.crowd.stopped() && self.keep_alive().await {}
         let until_us = self.now_us().min(self.sure_until_us);
         if self.dice.chance(500) {
-            // Nothing is held from now on, whatever becomes of this.
+            // The hold ends here, whether or not the revocation succeeds.
             let _gone = self.propose(Command::LeaseRevoke { id }).await;
             return Some((from_us, until_us));
         }
         Some((from_us, self.sure_until_us))
     }
 
-    /// Asks for more time, some in time and some late; whether the lease lives.
+    /// Renews the lease after a random delay that may exceed the TTL. Returns whether the lease is still alive.
     async fn keep_alive(&mut self) -> bool {
         sleep(Duration::from_millis(self.dice.within(100..=2_200))).await;
         let asked_us = self.now_us();
@@ -116,7 +117,7 @@ impl Holder {
     }
 }
 
-/// Takes a lock if nobody has it.
+/// A transaction that takes the lock if it is free.
 fn take(lock: &str, lease: LeaseId) -> Command {
     let key = Bytes::from(lock.to_owned());
     let free = Compare {
@@ -128,3 +129,5 @@ fn take(lock: &str, lease: LeaseId) -> Command {
     let put = PutRequest { key, lease, ..PutRequest::default() };
     Command::Txn(TxnRequest { compare: vec![free], success: vec![TxnOp::Put(put)], failure: Vec::new() })
 }
+
+//~ PATIENCE>KEEP_ALIVE_TIMEOUT KEPT_MS>HOLD_MS SURE_FOR_US>VALID_FOR_US sure_until_us>valid_until_us asked_us>requested_us dice>rng

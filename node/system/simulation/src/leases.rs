@@ -1,4 +1,4 @@
-//! The time of leases, counted as the product's leader counts it.
+//! Lease expiry, tracked as the product's leader does it.
 
 use std::{
     sync::{Arc, Mutex},
@@ -16,14 +16,14 @@ use crate::{
     wire::{Failure, Reply},
 };
 
-/// How often leases are looked through.
+/// The interval between checks for expired leases.
 const TICK: Duration = Duration::from_millis(250);
 
-/// What one life of a node knows of leases.
+/// The lease state of one node process.
 #[derive(Default)]
 pub(crate) struct Leases {
     keeper: Mutex<LeaseKeeper>,
-    /// The term in which it led when it last looked.
+    /// The term in which this node was the leader at the last check.
     led: Mutex<Option<u64>>,
 }
 
@@ -32,7 +32,7 @@ impl Server {
         self.consensus.leads().then(|| self.consensus.leadership().1)
     }
 
-    /// Gives a lease its full time anew.
+    /// Renews a lease to its full TTL.
     pub(crate) async fn keep_alive(&self, id: LeaseId) -> Reply {
         if self.planted.old_word {
             let lease = self.consensus.read(|machine| machine.lease(id));
@@ -64,12 +64,12 @@ impl Server {
     }
 }
 
-/// Revokes leases whose time is up while this node leads, for as long as it lives.
+/// Revokes expired leases whenever this node is the leader.
 pub(crate) async fn keep_leases(server: Arc<Server>) {
     loop {
         sleep(TICK).await;
         for id in server.expired() {
-            // What fails is tried again with the next look.
+            // A failed revocation is retried at the next tick.
             if server.consensus.propose(&Command::LeaseRevoke { id }, LIMIT).await.is_err() {
                 break;
             }

@@ -1,10 +1,13 @@
-//! A cluster in one thread, under virtual time: the real consensus and the real machine, over a network and disks that
-//! fail by a seed. The same seed gives the same run, to the last message, where tokio's own dice follow from it too
-//! (`--cfg tokio_unstable`, which `scripts/simulate` sets).
+//! Simulates a cluster in one thread under virtual time. The real consensus and state machine run over a network and
+//! disks with seeded faults. Start at [`simulate`], which runs a [`Scenario`] and returns a [`Report`].
 //!
-//! Each node has a runtime of its own, whose clock stands still while it is not driven. So a node is paused by not
-//! driving it (and its clock jumps when it goes on, as after SIGSTOP), and is killed by dropping its runtime; its disk
-//! then keeps what was synced. [`simulate`] runs a [`Scenario`] and gives what its checkers found.
+//! The same seed gives exactly the same run if tokio's RNG is seeded too. That needs `--cfg tokio_unstable`, which
+//! `scripts/simulate` sets.
+//!
+//! Each node has its own runtime, whose clock only advances while the simulation drives it. A paused node is not
+//! driven,
+//! and its clock jumps when it resumes, as after SIGSTOP. Killing a node drops its runtime; its disk keeps the synced
+//! data.
 //!
 //! [`continuity`] is a second simulation, of the audio that listeners hear during such faults.
 

@@ -1,5 +1,6 @@
-//! `simulate [SEEDS] [FROM]`: runs so many seeds, and says which failed and how to run it alone. `--only KIND`: with single faults
-//! of one kind, and how long each seed's worst kept writes from being acknowledged. `--continuity` runs the simulation of audio.
+//! `simulate [SEEDS] [FROM]` runs a range of seeds, and prints how to reproduce each failure. `--only KIND` injects
+//! single
+//! faults of one kind and reports the write outages. `--continuity` runs the audio simulation.
 
 use std::{collections::BTreeMap, process::ExitCode};
 
@@ -19,7 +20,7 @@ fn main() -> ExitCode {
         let name = arguments.remove(0);
         single = Single::ALL.into_iter().find(|single| format!("{single:?}").eq_ignore_ascii_case(&name));
         if single.is_none() {
-            eprintln!("there is no fault {name}; there are {:?}", Single::ALL);
+            eprintln!("unknown fault {name}; the faults are {:?}", Single::ALL);
             return ExitCode::from(2);
         }
     }
@@ -47,7 +48,7 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// Runs seeds with all that happens in them.
+/// Runs seeds and prints their traces.
 fn print(seeds: &[u64]) -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     for seed in seeds {
@@ -64,14 +65,14 @@ fn once(seed: u64) -> Report {
     simulate(&Scenario::of_seed(seed))
 }
 
-/// Runs a seed two times; that the runs are not equal is a finding.
+/// Runs a seed twice, and reports any difference as a finding.
 fn twice(seed: u64) -> Report {
     let [mut one, other] = [(); 2].map(|()| simulate(&Scenario { events: Events::Kept, ..Scenario::of_seed(seed) }));
     if one != other {
         let same = one.lines.iter().zip(&other.lines).take_while(|(one, other)| one == other).count();
         let line = |report: &Report| report.lines.get(same).map_or("the end", String::as_str).to_owned();
         one.findings.push(format!(
-            "two runs part after {same} events (of {} and {}):\n  {}\n  {}",
+            "two runs diverge after {same} events (of {} and {}):\n  {}\n  {}",
             one.events,
             other.events,
             line(&one),
@@ -81,7 +82,7 @@ fn twice(seed: u64) -> Report {
     one
 }
 
-/// Runs seeds with one kind of fault, one at a time; one seed alone with all that happens in it.
+/// Runs seeds with single faults of one kind. A single seed is run with its trace.
 fn only(single: Option<Single>, seeds: u64, from: u64) -> ExitCode {
     let outages = std::cell::RefCell::new(Vec::new());
     let code = run(seeds, from, |seed| {
@@ -104,7 +105,7 @@ fn run(seeds: u64, from: u64, report_of: impl Fn(u64) -> Report) -> ExitCode {
         answered += report.answered;
         faults += report.faults;
         if !report.findings.is_empty() {
-            println!("seed {seed} fails; alone, with all that happens: scripts/simulate --print {seed}");
+            println!("seed {seed} failed; for its trace, run: scripts/simulate --print {seed}");
             report.findings.iter().for_each(|finding| println!("  {finding}"));
             failed.push(seed);
         }

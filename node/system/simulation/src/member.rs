@@ -1,4 +1,4 @@
-//! The administrator: makes the cluster, adds members and removes them.
+//! A simulated administrator that creates the cluster and adds and removes members.
 
 use std::{
     sync::{Arc, Mutex},
@@ -21,20 +21,20 @@ use crate::{
 /// How often the administrator tries a change.
 const TRIES: usize = 12;
 
-/// What is to be done with nodes, from inside the virtual time to outside.
+/// An instruction from the administrator's task to the simulation loop.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Order {
-    /// The cluster is made: clients may come.
+    /// The cluster exists, so clients may start.
     Made,
-    /// Start a new node here.
+    /// Start a new node in this slot.
     Start { place: usize, id: NodeId },
-    /// The node was removed: it is stopped some time later.
+    /// Stop this removed node after a delay.
     Stop { place: usize, id: NodeId },
-    /// The change that was being made is over.
+    /// The current membership change has finished.
     Over,
 }
 
-/// Orders that wait to be carried out.
+/// Pending orders.
 pub(crate) type Orders = Arc<Mutex<Vec<Order>>>;
 
 /// The administrator.
@@ -59,7 +59,7 @@ impl Admin {
         self.orders.lock().expect(UNPOISONED).push(order);
     }
 
-    /// Tells the cluster who it is, and creates the mount.
+    /// Initializes the cluster with its members, and creates the mount.
     pub(crate) async fn make(mut self, members: Vec<(NodeId, usize)>, mount: MountName) {
         let members = members.into_iter().map(|(id, place)| started(id, place)).collect();
         self.surely(Command::Init(InitRequest { cluster_id: CLUSTER, members })).await;
@@ -69,13 +69,13 @@ impl Admin {
         self.order(Order::Made);
     }
 
-    /// Adds a member at a place where nobody lives.
+    /// Adds a member in a free slot.
     pub(crate) async fn add(mut self, place: usize) {
         let url = address(place);
         let add = MemberAdd { name: String::new(), peer_urls: vec![url.clone()], learner: false };
         let id = match self.surely(Command::MemberAdd(add)).await {
             Some(Ok(Response::Member(member))) => Some(member.id),
-            // It was made by an attempt that nobody answered.
+            // An earlier attempt succeeded, but its response was lost.
             Some(Err(Refusal::PeerUrlsExist)) => self.member_at(&url).await,
             _ => None,
         };
@@ -84,7 +84,7 @@ impl Admin {
             let Member { name, client_urls, .. } = started(id, place);
             let update =
                 MemberUpdate { id, name: Some(name), client_urls: Some(client_urls), ..MemberUpdate::default() };
-            // The new node's own word: it does not give up, unless it was removed meanwhile.
+            // A real node publishes this itself, and retries until it succeeds or has been removed.
             let _refused = self.until_known(Command::MemberUpdate(update)).await;
         }
         self.order(Order::Over);
@@ -99,7 +99,7 @@ impl Admin {
         self.order(Order::Over);
     }
 
-    /// Tries until it is carried out or refused; `None` where that did not come to be.
+    /// Retries a command until it is applied or refused. Returns `None` after `TRIES` attempts.
     async fn surely(&mut self, command: Command) -> Option<Result<Response, Refusal>> {
         let mut guess = Guess { place: self.crowd.anybody(&mut self.dice) };
         for _ in 0..TRIES {
@@ -114,7 +114,7 @@ impl Admin {
         None
     }
 
-    /// Tries until it is carried out or refused.
+    /// Retries a command without a limit until it is applied or refused.
     async fn until_known(&mut self, command: Command) -> Result<Response, Refusal> {
         loop {
             if let Some(result) = self.surely(command.clone()).await {
@@ -136,3 +136,5 @@ impl Admin {
         None
     }
 }
+
+//~ surely>propose_with_retries until_known>propose_until_decided dice>rng

@@ -1,4 +1,4 @@
-//! Who makes faults, by the seed.
+//! Injects faults as the seed dictates.
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
@@ -6,33 +6,32 @@ use autoradio_store::Role;
 
 use crate::{alone::Alone, dice::Dice, scenario::Single, wire::Place, world::World};
 
-/// Between two faults.
+/// The time between two faults.
 const PAUSE_MS: RangeInclusive<u64> = 150..=3_500;
-/// Messages that are lost. Of a write's answer, four must get through.
+/// Message loss rates. An acknowledged write needs four messages to arrive.
 const LOSSES_PER_MILLE: [u64; 3] = [20, 80, 200];
 /// How long faults last.
 const CUT_MS: RangeInclusive<u64> = 300..=3_500;
 const DEAD_MS: RangeInclusive<u64> = 50..=2_500;
 const PAUSED_MS: RangeInclusive<u64> = 100..=4_000;
 const HANGS_MS: RangeInclusive<u64> = 200..=5_000;
-/// What slow links carry in a millisecond: 0.6 to 1.2 Mbit/s, for values that are as much smaller than real ones.
+/// The bandwidth of slow links: 0.6 to 1.2 Mbit/s. It is scaled down like the simulation's values.
 const SLOW_BYTES_PER_MS: RangeInclusive<u64> = 75..=150;
-/// What a sync takes on slow disks: more than a heartbeat, and less than what hangs.
+/// The sync time of slow disks: longer than a heartbeat, but too short to count as a hung disk.
 pub(crate) const SLOW_SYNC_MS: RangeInclusive<u64> = 100..=600;
-/// So many runs in a thousand have one fault at a time.
+/// The share of runs that have one fault at a time.
 const ALONE_PER_MILLE: u64 = 350;
-/// Started members that are kept at least.
+/// The cluster never shrinks below this size.
 const MEMBERS_MIN: usize = 3;
 
-/// What it does when.
+/// The fault injector and its schedule.
 pub(crate) struct Nemesis {
     pub(crate) dice: Dice,
     pub(crate) next_ms: u64,
     heal_ms: Option<u64>,
     pub(crate) faults: usize,
     pub(crate) membership_changes: usize,
-    /// Whether faults come one at a time, and of which kind; the one under way, and the longest time without writes after
-    /// one.
+    /// Whether faults come one at a time. The remaining fields apply only in that mode.
     one_at_a_time: bool,
     pub(crate) single: Option<Single>,
     pub(crate) alone: Option<Alone>,
@@ -55,7 +54,7 @@ impl Nemesis {
         }
     }
 
-    /// Makes what is due.
+    /// Starts and ends the faults that are due.
     pub(crate) fn act(&mut self, world: &mut World) {
         if self.one_at_a_time {
             return self.act_alone(world);
@@ -108,7 +107,7 @@ impl Nemesis {
         }
     }
 
-    /// Ends all that it made.
+    /// Ends all network faults and disk slowdowns.
     pub(crate) fn heal(&mut self, world: &World) {
         world.shared.net.note(&"heal", &[]);
         world.shared.net.cut(BTreeSet::new(), false);
@@ -119,7 +118,7 @@ impl Nemesis {
         self.heal_ms = None;
     }
 
-    /// A place where somebody lives; the leader's as often as told.
+    /// Picks a running node. It prefers the leader with a probability of `leader_per_mille`.
     pub(crate) fn victim(&mut self, world: &World, leader_per_mille: u64) -> Option<usize> {
         let alive = |slot: &&crate::node::Slot| slot.life.is_some() && !slot.paused();
         let places: Vec<_> = world.slots.iter().filter(alive).map(|slot| slot.place).collect();
@@ -142,7 +141,7 @@ impl Nemesis {
         };
         let others = all.iter().copied().filter(|place| *place != victim);
         match kind {
-            // One is alone; or is not heard; or hears nothing.
+            // Cut one node's traffic: both directions, only outgoing, or only incoming.
             0 | 1 => others.for_each(|other| both(&mut ways, victim, other)),
             2 => ways.extend(others.map(|other| (Place::Node(victim), Place::Node(other)))),
             3 => ways.extend(others.map(|other| (Place::Node(other), Place::Node(victim)))),
@@ -153,7 +152,7 @@ impl Nemesis {
                 let (one, other) = shuffled.split_at(all.len() / 2);
                 one.iter().for_each(|a| other.iter().for_each(|b| both(&mut ways, *a, *b)));
             }
-            // Single ways, here and there.
+            // Cut random links in one direction.
             _ => {
                 for (a, b) in all.iter().flat_map(|a| all.iter().map(move |b| (*a, *b))) {
                     if a != b && self.dice.chance(250) {
@@ -177,7 +176,7 @@ impl Nemesis {
         }
     }
 
-    /// The power goes for several, or for all, in one moment.
+    /// Simulates a simultaneous power failure of several or all nodes.
     fn kill_many(&mut self, world: &mut World) {
         let all = self.dice.chance(500);
         for place in 0..world.slots.len() {
@@ -197,13 +196,13 @@ impl Nemesis {
         }
     }
 
-    /// Other nodes do not reach its port; it reaches them.
+    /// Blocks incoming requests from other nodes. The victim can still send requests.
     pub(crate) fn close(&mut self, world: &World, victim: usize) {
         world.shared.net.note(&("close", victim), &[]);
         world.shared.net.close(BTreeSet::from([victim]));
     }
 
-    /// Links between nodes become slow, and large values are written.
+    /// Slows the links between nodes, which also starts the writer of large values.
     pub(crate) fn slow(&mut self, world: &World) {
         let bytes_per_ms = self.dice.within(SLOW_BYTES_PER_MS);
         world.shared.net.note(&("slow", bytes_per_ms), &[]);
@@ -216,7 +215,7 @@ impl Nemesis {
         world.slots.iter().for_each(|slot| slot.slow_disk(Some(sync_ms.clone())));
     }
 
-    /// Its disk hangs, and goes on.
+    /// Blocks the victim's disk for `hangs_ms`.
     pub(crate) fn hang(&mut self, world: &mut World, victim: usize, hangs_ms: u64) {
         world.shared.net.note(&("hang", victim, hangs_ms), &[]);
         world.slots[victim].hang(world.now_ms + hangs_ms);
@@ -248,3 +247,5 @@ impl Nemesis {
         }
     }
 }
+
+//~ dice>rng

@@ -1,4 +1,4 @@
-//! The network: loses, delays and reorders messages, and is cut.
+//! A network that loses, delays and reorders messages, and can be partitioned.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,14 +16,14 @@ use crate::{
 
 pub(crate) const UNPOISONED: &str = "a run is one thread, and a panic in it is found";
 
-/// What most messages take, and how often in a thousand times and how much longer a late one: it is overtaken.
+/// The normal delay of a message. The next two constants describe late messages, which others overtake.
 const DELAY_MS: std::ops::RangeInclusive<u64> = 1..=10;
 const LATE_PER_MILLE: u64 = 20;
 const LATE_MS: std::ops::RangeInclusive<u64> = 30..=400;
-/// How long a message that was lost is remembered: longer than anybody waits for its answer.
+/// How long a lost message's reply channel stays open: longer than any request timeout.
 const FORGOTTEN_MS: u64 = 20_000;
 
-/// Where an answer goes.
+/// The channel for a request's reply.
 pub(crate) type Answer = oneshot::Sender<Reply>;
 
 /// A message that has arrived.
@@ -40,14 +40,15 @@ pub(crate) enum Packet {
         reply: Box<Reply>,
         answer: Answer,
     },
-    /// Lost on its way: who waits for an answer waits until it gives up, and must not see that it was let go.
+    /// A lost message. It keeps the reply channel open, so that the caller times out instead of seeing a closed
+    /// channel.
     Lost {
         _answer: Answer,
     },
 }
 
 impl Packet {
-    /// What the links between nodes have to carry of it; the rest is small.
+    /// The bytes that count against the bandwidth between nodes. Only Raft payloads are large enough to matter.
     fn bytes_between_nodes(&self) -> u64 {
         let payload = match self {
             Self::Request { from: Place::Node(_), request, .. } => match request.as_ref() {
@@ -68,22 +69,22 @@ struct Inner {
     now_ms: u64,
     sequence: u64,
     on_the_way: BTreeMap<(u64, u64), Packet>,
-    /// What a node has taken in and not answered yet: by its place, and a number.
+    /// Requests that nodes have received and not yet answered, by slot and request number.
     taken_in: BTreeMap<(usize, u64), (Place, Answer)>,
-    /// Who does not reach whom.
+    /// The cut links, as pairs of sender and receiver.
     cut: BTreeSet<(Place, Place)>,
     loss_per_mille: u64,
-    /// Whom no other node reaches at its port, though it reaches all.
+    /// Nodes that can send requests, but receive none from other nodes.
     closed: BTreeSet<usize>,
-    /// What links between nodes carry in a millisecond, where they are slow.
+    /// The bandwidth between nodes while links are slow.
     bytes_per_ms: Option<u64>,
-    /// Whether what is cut is refused, instead of waiting in vain.
+    /// Whether requests over a cut link are refused instead of dropped.
     refuses: bool,
     dice: Dice,
     trace: Trace,
 }
 
-/// The network; clones are one.
+/// The simulated network. Clones refer to the same network.
 #[derive(Clone)]
 pub(crate) struct Net(Arc<Mutex<Inner>>);
 
@@ -108,7 +109,7 @@ impl Net {
         f(&mut self.0.lock().expect(UNPOISONED))
     }
 
-    /// Sends a request; the answer comes by the receiver, or never.
+    /// Sends a request, and returns the receiver for its reply. The reply may never arrive.
     pub(crate) fn call(&self, from: Place, to: usize, request: Request) -> oneshot::Receiver<Reply> {
         let (answer, receiver) = oneshot::channel();
         self.with(|inner| {
@@ -124,7 +125,7 @@ impl Net {
         receiver
     }
 
-    /// A node has taken a request in; the number by which it answers.
+    /// Records that a node has received a request. Returns the number to pass to `answer`.
     pub(crate) fn taken_in(&self, at: usize, from: Place, answer: Answer) -> u64 {
         self.with(|inner| {
             inner.sequence += 1;
@@ -133,7 +134,7 @@ impl Net {
         })
     }
 
-    /// Sends an answer back to what was taken in.
+    /// Sends the reply to a received request.
     pub(crate) fn answer(&self, at: usize, number: u64, reply: Reply) {
         self.with(|inner| {
             if let Some((to, answer)) = inner.taken_in.remove(&(at, number)) {
@@ -142,13 +143,13 @@ impl Net {
         });
     }
 
-    /// The node is dead: who waits for its answers sees the connections break, one after the other. (Left to the
-    /// runtime that ends, the order would be tokio's secret.)
+    /// Breaks a dead node's connections in a fixed order. Leaving this to the dropped runtime would not be
+    /// deterministic.
     pub(crate) fn reset(&self, at: usize) {
         self.with(|inner| inner.taken_in.retain(|(place, _), _| *place != at));
     }
 
-    /// Time goes on; what has arrived.
+    /// Advances the time, and returns the packets that have arrived.
     pub(crate) fn arrived(&self, now_ms: u64) -> Vec<Packet> {
         self.with(|inner| {
             inner.now_ms = now_ms;
@@ -162,17 +163,17 @@ impl Net {
         self.with(|inner| inner.loss_per_mille = per_mille);
     }
 
-    /// Cuts these ways, one by one direction; what was cut before is whole again.
+    /// Replaces the set of cut links. Each pair cuts one direction.
     pub(crate) fn cut(&self, ways: BTreeSet<(Place, Place)>, refuses: bool) {
         self.with(|inner| (inner.cut, inner.refuses) = (ways, refuses));
     }
 
-    /// Closes the ports of these places for other nodes; those that were closed before are open again.
+    /// Replaces the set of nodes whose peer port is closed.
     pub(crate) fn close(&self, places: BTreeSet<usize>) {
         self.with(|inner| inner.closed = places);
     }
 
-    /// Lets links between nodes carry no more than this in a millisecond; `None`: as much as there is.
+    /// Limits the bandwidth between nodes. `None` removes the limit.
     pub(crate) fn set_slow(&self, bytes_per_ms: Option<u64>) {
         self.with(|inner| inner.bytes_per_ms = bytes_per_ms);
     }
@@ -185,12 +186,12 @@ impl Net {
         self.with(|inner| inner.now_ms)
     }
 
-    /// Takes an event into the trace.
+    /// Adds an event to the trace.
     pub(crate) fn note(&self, what: &impl Debug, bytes: &[u8]) {
         self.with(|inner| inner.trace.note(inner.now_ms, what, bytes));
     }
 
-    /// How many events there were, their hash, and those that were kept.
+    /// Returns the number of events, their hash, and the recorded lines.
     pub(crate) fn trace(&self) -> (u64, u64, Vec<String>) {
         self.with(|inner| (inner.trace.events(), inner.trace.hash(), inner.trace.lines()))
     }
@@ -213,7 +214,7 @@ impl Inner {
         self.on_the_way.insert((self.now_ms + delay_ms, self.sequence), packet);
     }
 
-    /// A way that was cut meanwhile lets nothing through.
+    /// Delivers a packet, unless its link was cut while it was in flight.
     fn arrive(&mut self, packet: Packet) -> Option<Packet> {
         let (from, to) = match &packet {
             Packet::Request { from, to, .. } => (*from, Place::Node(*to)),
@@ -249,3 +250,5 @@ impl Inner {
         }
     }
 }
+
+//~ on_the_way>in_flight taken_in#0>unanswered taken_in#2>register_request dice>rng ways>links

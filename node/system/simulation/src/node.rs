@@ -1,4 +1,4 @@
-//! A node in its place: its disk, which stays, and its life, which ends.
+//! A simulated node: a slot with a persistent disk, and the process that runs on it.
 
 use std::{collections::BTreeMap, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
@@ -23,10 +23,10 @@ use crate::{
     wire::{Failure, Reply},
 };
 
-/// How fast clocks run, in thousandths: no two do quite the same.
+/// Clock speeds in thousandths of real time, so that the nodes' clocks drift apart.
 const RATE: RangeInclusive<u64> = 985..=1_015;
 
-/// What all nodes share.
+/// State that all nodes share.
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) seed: u64,
@@ -38,10 +38,10 @@ pub(crate) struct Shared {
     pub(crate) planted: Planted,
 }
 
-/// A clock and tasks that run only when they are driven.
+/// A runtime whose clock and tasks only advance when it is driven.
 pub(crate) struct Driven {
     runtime: Runtime,
-    /// How fast its clock runs, in thousandths.
+    /// The clock speed in thousandths of real time.
     rate: u64,
     born: Instant,
     born_ms: u64,
@@ -56,7 +56,7 @@ impl Driven {
         Self { runtime, rate, born, born_ms: now_ms }
     }
 
-    /// A moment by its own clock.
+    /// Converts simulation time to this runtime's clock.
     fn at(&self, now_ms: u64) -> Instant {
         self.born + Duration::from_micros((now_ms - self.born_ms) * self.rate)
     }
@@ -65,13 +65,13 @@ impl Driven {
         self.runtime.spawn(task);
     }
 
-    /// Runs everything that is due up to a moment, each at its time.
+    /// Runs all tasks up to `now_ms`, each at its scheduled time.
     pub(crate) fn drive(&self, now_ms: u64) {
         let until = self.at(now_ms);
         self.runtime.block_on(async { tokio::time::sleep_until(until).await });
     }
 
-    /// The clock jumps to a moment: everything that was due meanwhile is late.
+    /// Jumps the clock to `now_ms`, so that all timers in between fire late.
     pub(crate) fn jump(&self, now_ms: u64) {
         let until = self.at(now_ms);
         self.runtime.block_on(async {
@@ -80,8 +80,8 @@ impl Driven {
     }
 }
 
-/// tokio chooses at random too: a `select!` its branch (openraft has one), a `watch` whom it wakes first. That it follows
-/// from a seed must be asked of the compiler.
+/// tokio randomizes the branch of a `select!` (openraft has one) and the order in which a `watch` wakes receivers.
+/// Seeding that RNG needs `tokio_unstable`.
 #[cfg(tokio_unstable)]
 fn seed(builder: &mut Builder, dice: &mut Dice) {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&dice.roll().to_le_bytes()));
@@ -90,29 +90,30 @@ fn seed(builder: &mut Builder, dice: &mut Dice) {
 #[cfg(not(tokio_unstable))]
 fn seed(_: &mut Builder, _: &mut Dice) {}
 
-/// One life.
+/// One process of a node, from its start until it is killed.
 pub(crate) struct Life {
     pub(crate) driven: Driven,
     pub(crate) server: Arc<Server>,
 }
 
-/// A place in the network, with who lives there.
+/// A network address and the node that currently has it.
 pub(crate) struct Slot {
     pub(crate) place: usize,
     pub(crate) id: Option<NodeId>,
     disk: Option<SimDisk>,
     pub(crate) life: Option<Life>,
     lives: u64,
-    /// The greatest term that it said it had taken part in.
+    /// The highest term that the node has reported.
     term: u64,
-    /// When it is started again, where it was killed; and goes on, where it is paused.
+    /// When a killed node restarts.
     pub(crate) restart_ms: Option<u64>,
+    /// When a paused node resumes.
     pub(crate) resume_ms: Option<u64>,
-    /// When its disk goes on, where that hangs.
+    /// When a hanging disk recovers.
     pub(crate) thaw_ms: Option<u64>,
-    /// When it is stopped for good, since it was removed.
+    /// When a removed node is stopped for good.
     pub(crate) stop_ms: Option<u64>,
-    /// What came while it was paused.
+    /// Packets that arrived while the node was paused.
     held: Vec<Packet>,
 }
 
@@ -137,7 +138,7 @@ impl Slot {
         self.resume_ms.is_some()
     }
 
-    /// A new node moves in, with an empty disk.
+    /// Puts a new node with an empty disk into the slot.
     pub(crate) fn settle(&mut self, id: NodeId, shared: &Shared) {
         let disk = SimDisk::new(Dice::of(shared.seed, "disk", id), shared.planted);
         shared.disks.lock().expect(crate::net::UNPOISONED).insert(id, disk.clone());
@@ -192,12 +193,11 @@ impl Slot {
         Ok(())
     }
 
-    /// Looks at the node: a term that it took part in is never forgotten, whatever happens to it, since with the term
-    /// goes the vote in it; and its consensus must not stop.
+    /// Checks that the consensus is running and that the term never decreases. Losing a term would also lose its vote.
     pub(crate) fn look(&mut self, findings: &Findings) {
         let Some(life) = &self.life else { return };
         let status = life.server.consensus.status();
-        // None is told of before the consensus has read its vote.
+        // The term is 0 until the consensus has read its vote.
         let told = status.term > 0;
         if told && status.term < self.term {
             findings.inside(format!("node{} forgot its vote: term {} after {}", self.place, status.term, self.term));
@@ -216,7 +216,7 @@ impl Slot {
         }
     }
 
-    /// Kills the node: what its disk had not synced is lost.
+    /// Kills the node. Unsynced writes may be lost.
     pub(crate) fn kill(&mut self, net: &Net) {
         self.life = None;
         net.reset(self.place);
@@ -228,24 +228,24 @@ impl Slot {
         }
     }
 
-    /// Each sync of its disk takes so long from now on; `None`: as usual.
+    /// Sets the duration of each sync. `None` restores the normal duration.
     pub(crate) fn slow_disk(&self, sync_ms: Option<RangeInclusive<u64>>) {
         self.disk.iter().for_each(|disk| disk.set_slowed(sync_ms.clone()));
     }
 
-    /// Its disk hangs until a moment.
+    /// Blocks the disk until `until_ms`.
     pub(crate) fn hang(&mut self, until_ms: u64) {
         self.thaw_ms = Some(until_ms);
         self.disk.iter().for_each(|disk| disk.set_hanging(true));
     }
 
-    /// Its disk goes on.
+    /// Unblocks the disk.
     pub(crate) fn thaw(&mut self) {
         self.thaw_ms = None;
         self.disk.iter().for_each(|disk| disk.set_hanging(false));
     }
 
-    /// Hands over what has arrived for the node.
+    /// Delivers a packet to the node.
     pub(crate) fn deliver(&mut self, packet: Packet, net: &Net) {
         let Some(life) = self.life.as_ref() else {
             if let Packet::Request { from, answer, .. } = packet {
@@ -267,13 +267,13 @@ impl Slot {
                     net.answer(place, number, reply);
                 });
             }
-            // Who does not wait any more needs no answer.
+            // Sending fails if the caller has timed out, which is fine.
             Packet::Reply { reply, answer, .. } => drop(answer.send(*reply)),
             Packet::Lost { .. } => {}
         }
     }
 
-    /// The node goes on after a pause: its clock has jumped, and what came meanwhile is there.
+    /// Resumes a paused node: its clock jumps, and it receives the queued packets.
     pub(crate) fn resume(&mut self, now_ms: u64, net: &Net, first_the_clock: bool) {
         self.resume_ms = None;
         let held = std::mem::take(&mut self.held);
@@ -286,3 +286,5 @@ impl Slot {
         }
     }
 }
+
+//~ Driven>VirtualRuntime Life>Process life>process lives>starts look>check_status told>has_read_vote first_the_clock>clock_first dice>rng

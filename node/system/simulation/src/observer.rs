@@ -1,4 +1,4 @@
-//! Sees what every node applies, and compares.
+//! Checks that all nodes apply the same events.
 
 use std::{
     collections::BTreeMap,
@@ -12,33 +12,33 @@ use autoradio_store::Observer;
 
 use crate::{client::KEYS, findings::Findings, net::UNPOISONED};
 
-/// What all nodes together have applied.
+/// A global record of the applied events.
 #[derive(Default)]
 pub(crate) struct Applied {
-    /// All events up to an index, folded into one number.
+    /// The hash of all events up to each log index.
     chains: BTreeMap<LogIndex, u64>,
-    /// What each life of each node was told.
+    /// The changes that each node process has applied.
     watched: Vec<Watched>,
     snapshots_taken: usize,
 }
 
-/// What all nodes share; clones are one.
+/// The record that all nodes share. Clones refer to the same record.
 #[derive(Clone, Default)]
 pub(crate) struct AppliedBook(Arc<Mutex<Applied>>);
 
 impl AppliedBook {
-    /// What each life of each node was told as a watcher would be.
+    /// The changes that each node process has applied, in the form that the watch checker takes.
     pub(crate) fn watched(&self) -> Vec<Watched> {
         self.0.lock().expect(UNPOISONED).watched.clone()
     }
 
-    /// Times that a node took another's snapshot.
+    /// How often a node installed another node's snapshot.
     pub(crate) fn snapshots_taken(&self) -> usize {
         self.0.lock().expect(UNPOISONED).snapshots_taken
     }
 }
 
-/// One life of one node as its consensus tells of it.
+/// Observes the consensus of one node process.
 pub(crate) struct Witness {
     name: String,
     book: AppliedBook,
@@ -46,13 +46,13 @@ pub(crate) struct Witness {
     at: Mutex<At>,
 }
 
-/// How far it is.
+/// A process's progress through the log.
 #[derive(Clone, Copy, Default)]
 struct At {
-    /// The folded events.
+    /// The hash of the events so far.
     chain: u64,
     index: LogIndex,
-    /// The place in the book of what it was told since its start, or since it took a snapshot.
+    /// The index in `watched` of the changes since the last start or snapshot.
     watched: Option<usize>,
 }
 
@@ -120,3 +120,5 @@ impl Observer for Witness {
         *at = At { chain, index, watched: Some(number) };
     }
 }
+
+//~ Applied>History AppliedBook>SharedHistory Witness>ApplyObserver At>Progress

@@ -1,15 +1,15 @@
-//! Panics of tasks, which a runtime would swallow.
+//! Captures panics in tasks, which the runtime would otherwise swallow.
 
 use std::{cell::RefCell, panic, sync::Once, thread};
 
 thread_local! {
-    /// What panicked on this thread since it was asked for last; `None` while nobody asks.
+    /// This thread's panics since the last call of `all`. It is `None` while panics are not captured.
     static PANICS: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
 }
 
 static HOOK: Once = Once::new();
 
-/// While it lives, panics of this thread are kept instead of printed.
+/// Guard that captures this thread's panics instead of printing them.
 pub(crate) struct Kept;
 
 impl Kept {
@@ -29,7 +29,7 @@ impl Kept {
 }
 
 impl Drop for Kept {
-    /// The simulation's own panic would not be seen otherwise.
+    /// Prints the captured panics if the simulation itself is panicking. They would be lost otherwise.
     fn drop(&mut self) {
         if thread::panicking() {
             all().into_iter().for_each(|panic| eprintln!("{panic}"));
@@ -38,7 +38,9 @@ impl Drop for Kept {
     }
 }
 
-/// What panicked since this was asked for last.
+/// Returns and clears the captured panics.
 pub(crate) fn all() -> Vec<String> {
     PANICS.with_borrow_mut(|kept| kept.as_mut().map(std::mem::take)).unwrap_or_default()
 }
+
+//~ Kept>PanicCapture from_now_on>start

@@ -1,4 +1,4 @@
-//! Writes that never wait for each other: how long the cluster takes none. And values that are slow to carry.
+//! Probe writes that measure outages, and large writes that load slow links.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -12,9 +12,9 @@ use crate::{
     wire::{Place, Reply, Request},
 };
 
-/// How often somebody is asked, each in turn: only who leads takes it.
+/// The interval between probes. They rotate through the nodes, and only the leader accepts them.
 const PROBE_EVERY: Duration = Duration::from_millis(40);
-/// Bytes of a large value: over a slow link each takes longer than a voter's patience with a silent leader.
+/// The size of a large value. Sending one over a slow link takes longer than the election timeout.
 const LARGE_BYTES: std::ops::RangeInclusive<u64> = 30_000..=60_000;
 const LARGE_EVERY: Duration = Duration::from_millis(600);
 const LARGE_LIMIT: Duration = Duration::from_secs(10);
@@ -28,7 +28,7 @@ fn put(key: &'static str, value: Vec<u8>) -> Request {
 }
 
 impl Crowd {
-    /// Writes all the time, at every place in turn, until all are stopped.
+    /// Writes to each node in turn without waiting for responses, until the clients are stopped.
     pub(crate) async fn probe(self) {
         for turn in 0.. {
             if self.stopped() {
@@ -48,7 +48,7 @@ impl Crowd {
         self.at_work.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// The longest time without an acknowledged write since a moment, until now.
+    /// The longest write outage since `since_ms`.
     pub(crate) fn longest_gap_ms(&self, since_ms: u64) -> u64 {
         let acknowledged = self.acknowledged_ms.lock().expect(UNPOISONED);
         let mut marks = vec![since_ms];
@@ -57,7 +57,7 @@ impl Crowd {
         marks.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max().unwrap_or(0)
     }
 
-    /// Writes large values while links are slow, until all are stopped.
+    /// Writes large values while links are slow, until the clients are stopped.
     pub(crate) async fn heavy(self, mut dice: Dice) {
         let mut guess = Guess { place: self.anybody(&mut dice) };
         while !self.stopped() {
@@ -74,3 +74,5 @@ impl Crowd {
         self.at_work.fetch_sub(1, Ordering::Relaxed);
     }
 }
+
+//~ LARGE_LIMIT>LARGE_TIMEOUT heavy>write_large_values dice>rng

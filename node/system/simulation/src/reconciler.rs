@@ -1,4 +1,4 @@
-//! Brings the consensus' membership in line with the members in the store, by the product's own plan.
+//! Reconciles the Raft membership with the members in the store, using the product's rules.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ use crate::{net::UNPOISONED, server::Server};
 const TICK: Duration = Duration::from_millis(250);
 const STEP_LIMIT: Duration = Duration::from_secs(5);
 
-/// Changes the membership while this node leads, for as long as it lives.
+/// Changes the membership whenever this node is the leader.
 pub(crate) async fn reconcile_membership(server: Arc<Server>) {
     let listening_since = Instant::now();
     loop {
@@ -33,7 +33,7 @@ fn wanted(server: &Server, listening_since: Instant) -> Option<Step> {
     let heard: BTreeMap<NodeId, u64> =
         server.heard.lock().expect(UNPOISONED).iter().map(|(id, at)| (*id, age(at))).collect();
     let status = server.consensus.status();
-    // Voted out itself, it has nothing more to say.
+    // A leader that is no longer a voter must not make further changes.
     if !status.voters.contains(&status.node_id) {
         return None;
     }
@@ -56,7 +56,7 @@ async fn carry_out(server: &Server, step: &Step) -> Result<(), ConsensusError> {
     match step.clone() {
         Step::SetLearner { id, addr } => server.consensus.set_learner(id, addr, STEP_LIMIT).await,
         Step::SetVoters(voters) if !voters.contains(&server.id) => {
-            // Its successor carries it out.
+            // The next leader applies the step.
             match server.consensus.hand_over(None, STEP_LIMIT).await {
                 Ok(_) => Ok(()),
                 Err(_) => server.consensus.set_voters(voters, STEP_LIMIT).await,
@@ -66,3 +66,5 @@ async fn carry_out(server: &Server, step: &Step) -> Result<(), ConsensusError> {
         Step::RemoveLearners(nodes) => server.consensus.remove_learners(nodes, STEP_LIMIT).await,
     }
 }
+
+//~ STEP_LIMIT>STEP_TIMEOUT carry_out>apply_step heard>last_seen_ms

@@ -1,49 +1,50 @@
-//! What is to be simulated.
+//! The parameters of a run.
 
-/// Faults of the program itself, as they could be made: each is put into the simulation's own storage, network or
-/// clients, to show that the checkers see it. None is in the product.
+/// Deliberate bugs in the simulation's storage, network or clients, which show that the checkers can fail. None is in
+/// the product.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
-    /// The disk says that all is durable, and writes it a moment later.
+    /// The disk acknowledges a sync before the data is durable.
     pub ack_before_sync: bool,
-    /// The vote is never synced: after a crash the one before is there.
+    /// The vote is never synced, so a crash restores the previous vote.
     pub forget_vote: bool,
-    /// A leader answers reads from what it has, without asking a majority whether it leads.
+    /// A leader serves reads without confirming its leadership with a majority.
     pub read_without_barrier: bool,
-    /// A leader gives leases more time by what it knew when it last looked whether it leads: before it was stopped, say.
+    /// A leader renews leases based on its last leadership check, which may predate a pause.
     pub old_word: bool,
-    /// Appends must be answered within a heartbeat, however large they are, or are sent again.
+    /// Appends of any size time out after one heartbeat interval and are resent.
     pub hurried_appends: bool,
-    /// Nodes take frames of any epoch, whatever they know of newer ones.
+    /// Nodes accept frames of an epoch that is older than one they know.
     pub no_fence: bool,
-    /// The invariants that see inside the nodes are not looked at: only clients' histories count.
+    /// Disables the checks of internal state, so that only the clients' histories count.
     pub histories_only: bool,
 }
 
-/// A fault that comes alone, while all else is well.
+/// A fault that is injected on its own into a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Single {
     /// A node is killed.
     Killed,
-    /// A node is stopped, and goes on.
+    /// A node is paused and later resumed.
     Paused,
-    /// A node's disk hangs, and goes on.
+    /// A node's disk hangs and later recovers.
     DiskHangs,
-    /// All disks are slow, and a node is killed: votes are written to them as well.
+    /// A node is killed while all disks are slow, which also delays votes.
     SlowDisks,
-    /// No other node reaches a node, which reaches all.
+    /// A node can send requests, but receives none from other nodes.
     PortClosed,
-    /// Links are slow, under large values.
+    /// Links are slow while large values are written.
     SlowLinks,
-    /// A node is not heard, or hears nobody, or both.
+    /// A node's outgoing traffic, incoming traffic, or both are cut.
     CutOff,
-    /// The same for about as long as an election takes, on disks of which each sync takes a tenth of a second: the leader comes back
-    /// when another is about to be elected.
+    /// Like `CutOff`, but only for about the length of an election, and with syncs of 100 ms. The old leader returns
+    /// just
+    /// as a new one is being elected.
     CutShort,
 }
 
 impl Single {
-    /// All there are.
+    /// Every kind of single fault.
     pub const ALL: [Self; 8] = [
         Self::Killed,
         Self::Paused,
@@ -56,30 +57,30 @@ impl Single {
     ];
 }
 
-/// What becomes of a run's events, once they are in the trace's hash.
+/// What to do with a run's events, besides adding them to the trace's hash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Events {
-    /// They are forgotten.
+    /// Discard the events.
     #[default]
     Dropped,
-    /// Each is printed.
+    /// Print each event.
     Printed,
-    /// They are kept for the report.
+    /// Keep the events for the report.
     Kept,
 }
 
 /// One run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scenario {
-    /// What all that is random follows from.
+    /// Determines all random choices.
     pub seed: u64,
-    /// How long faults are made, in milliseconds of virtual time.
+    /// How long faults are injected, in milliseconds of virtual time.
     pub faults_ms: u64,
-    /// Where all faults are to be of this kind, one at a time; else the seed chooses.
+    /// Restricts the run to single faults of this kind. With `None`, the seed chooses the faults.
     pub single: Option<Single>,
-    /// Faults of the program.
+    /// The deliberate bugs to enable.
     pub planted: Planted,
-    /// What becomes of its events.
+    /// What to do with the run's events.
     pub events: Events,
 }
 
@@ -93,3 +94,5 @@ impl Scenario {
         Self { seed, faults_ms: Self::FAULTS_MS, single: None, planted: Planted::default(), events: Events::default() }
     }
 }
+
+//~ Single>SingleFault old_word>stale_keep_alive hurried_appends>short_append_timeout

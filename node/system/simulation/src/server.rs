@@ -1,4 +1,4 @@
-//! A node as others see it: what it answers, from its consensus.
+//! The request handlers of a simulated node.
 
 use std::{
     collections::BTreeMap,
@@ -22,29 +22,29 @@ use crate::{
     wire::{Envelope, Failure, Place, Reply, Request},
 };
 
-/// How long a node tries to answer a client.
+/// The time that a node spends on a client's request at most.
 pub(crate) const LIMIT: Duration = Duration::from_secs(2);
-/// The heartbeat of before, within which appends had to be answered, where that is planted.
+/// The append timeout with `Planted::short_append_timeout`: one heartbeat interval.
 const HURRIED: Duration = Duration::from_millis(200);
-/// All nodes' cluster.
+/// The cluster id.
 pub(crate) const CLUSTER: ClusterId = 0xc1;
 
-/// The peer address of a place.
+/// The peer address of a slot.
 pub(crate) fn address(place: usize) -> String {
     format!("http://node{place}:2380")
 }
 
-/// The place of a peer address.
+/// The slot of a peer address.
 pub(crate) fn place_of(address: &str) -> Option<usize> {
     address.strip_prefix("http://node")?.strip_suffix(":2380")?.parse().ok()
 }
 
-/// When each other node last answered.
+/// When each other node was last seen.
 pub(crate) type Heard = Arc<Mutex<BTreeMap<NodeId, Instant>>>;
-/// Every node's disk, for those who look from outside.
+/// Every node's disk, for the durability check.
 pub(crate) type Disks = Arc<Mutex<BTreeMap<NodeId, SimDisk>>>;
 
-/// The consensus' way to other nodes.
+/// The Raft transport over the simulated network.
 pub(crate) struct Wire {
     pub(crate) id: NodeId,
     pub(crate) place: usize,
@@ -67,7 +67,6 @@ impl Transport for Wire {
             let to = place_of(&addr).ok_or_else(|| unreachable(format!("{addr} is no address")))?;
             let envelope = Envelope { cluster: CLUSTER, target, from: self.id };
             let answer = self.net.call(Place::Node(self.place), to, Request::Raft { envelope, kind, payload });
-            // As it was: an append had to be answered within a heartbeat, or was sent again.
             let limit = if self.planted.hurried_appends && kind == RpcKind::Append { HURRIED } else { limit };
             match timeout(limit, answer).await {
                 Ok(Ok(Reply::Raft(payload))) => {
@@ -82,7 +81,7 @@ impl Transport for Wire {
     }
 }
 
-/// One life of a node.
+/// The state of one node process.
 pub(crate) struct Server {
     pub(crate) id: NodeId,
     pub(crate) place: usize,
@@ -94,7 +93,7 @@ pub(crate) struct Server {
     pub(crate) planted: Planted,
     pub(crate) air: Air,
     pub(crate) leases: Leases,
-    /// One waits at a time for what is applied: who is woken first of several is tokio's secret.
+    /// Serializes waits for the applied index, because tokio wakes several waiters in an unpredictable order.
     pub(crate) gate: tokio::sync::Mutex<()>,
 }
 
@@ -137,7 +136,7 @@ impl Server {
         }
     }
 
-    /// Refuses what is meant for another node or cluster (ARCHITECTURE §5.8).
+    /// Rejects a request for another node or cluster (invariant 8).
     fn check(&self, envelope: Envelope) -> Result<(), Failure> {
         let fits = envelope.cluster == CLUSTER && envelope.target == self.id;
         if fits { Ok(()) } else { Err(Failure::WrongTarget) }
@@ -152,8 +151,8 @@ impl Server {
         Ok(proposed)
     }
 
-    /// What is acknowledged now is on the disks of a majority, the same on each (ARCHITECTURE §5.1). Others may have another
-    /// entry there, of a leader that was overtaken before it was committed.
+    /// Checks that a majority of disks holds the same acknowledged entry (invariant 1). The other disks may hold an
+    /// uncommitted entry of a deposed leader.
     fn check_durable(&self, voters: &[NodeId], index: LogIndex) {
         let disks = self.disks.lock().expect(UNPOISONED);
         let kept: Vec<_> = voters.iter().filter_map(|id| disks.get(id)?.durable_entry(index)).collect();
@@ -165,7 +164,7 @@ impl Server {
         }
     }
 
-    /// Proposes at whoever leads.
+    /// Proposes a command at the current leader.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Failure> {
         let status = self.consensus.status();
         let leader = status.leader.ok_or(Failure::NotLeader(None))?;
@@ -180,7 +179,8 @@ impl Server {
         timeout(LIMIT, answer).await.map_err(|_| Failure::Unknown)?.map_err(|_| Failure::Unknown)
     }
 
-    /// Reads a key as the product does: a read index from the leader, and then the state here that has applied it.
+    /// Reads a key as the product does: gets a read index from the leader, waits until it is applied, then reads
+    /// locally.
     async fn read(&self, key: String) -> Result<Reply, Failure> {
         let status = self.consensus.status();
         if !(self.planted.read_without_barrier && status.role == Role::Leader) {
@@ -224,3 +224,5 @@ fn failure(error: ConsensusError) -> Failure {
 pub(crate) fn failed(error: ConsensusError) -> Reply {
     Reply::Failed(failure(error))
 }
+
+//~ LIMIT>REQUEST_TIMEOUT HURRIED>SHORT_APPEND_TIMEOUT Heard>LastSeen heard>last_seen Wire>SimTransport

@@ -1,4 +1,4 @@
-//! What happened, folded into one number: two runs with the same one were the same.
+//! Hashes all events of a run, so that two runs can be compared.
 
 use std::fmt::Debug;
 
@@ -6,7 +6,7 @@ use autoradio_placement::seeded_hash::mix;
 
 use crate::scenario::Events;
 
-/// Folds events into a hash; prints or keeps them where asked to.
+/// Hashes events, and optionally prints or keeps them.
 #[derive(Debug)]
 pub(crate) struct Trace {
     hash: u64,
@@ -20,7 +20,7 @@ impl Trace {
         Self { hash: 0, count: 0, events, lines: Vec::new() }
     }
 
-    /// Takes an event in. `bytes` go into the hash and are not shown.
+    /// Adds an event. `bytes` are hashed but not shown.
     pub(crate) fn note(&mut self, at_ms: u64, what: &impl Debug, bytes: &[u8]) {
         let text = format!("{what:?}");
         self.hash = [text.as_bytes(), bytes]
@@ -31,7 +31,7 @@ impl Trace {
         match self.events {
             Events::Dropped => {}
             Events::Printed => println!("{at_ms:>6} {text}"),
-            // With the hash, since runs may part in bytes that are not shown.
+            // Include the hash, because runs may diverge in bytes that are not shown.
             Events::Kept => self.lines.push(format!("{at_ms:>6} {:016x} {text}", self.hash)),
         }
     }

@@ -1,18 +1,18 @@
-//! What nodes and clients say to each other.
+//! The messages between nodes and clients.
 
 use autoradio_machine::{ClusterId, Command, LeaseId, LogIndex, MountName, NodeId, Refusal, Response, Revision};
 use autoradio_media::{EpochStart, Frame, Position};
 use autoradio_store::RpcKind;
 use bytes::Bytes;
 
-/// Who sends or gets a message: a place in the network, which outlives who lives there.
+/// A network address. A node's address may be reused after the node is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
     Node(usize),
     Clients,
 }
 
-/// Which node of which cluster a message is meant for, and who sends it (ARCHITECTURE §5.8).
+/// The cluster, target and sender of a message (invariant 8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Envelope {
     pub(crate) cluster: ClusterId,
@@ -20,30 +20,30 @@ pub(crate) struct Envelope {
     pub(crate) from: NodeId,
 }
 
-/// What is asked.
+/// A request to a node.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    /// Between consensus modules.
+    /// A Raft RPC.
     Raft { envelope: Envelope, kind: RpcKind, payload: Bytes },
-    /// An index such that a read at a state that has applied it is linearizable.
+    /// Requests the index that a node must have applied before a linearizable read.
     ReadIndex { envelope: Envelope },
-    /// Frames of a mount from who takes itself for its origin.
+    /// Frames from a node that believes it is the mount's origin.
     Frames { envelope: Envelope, mount: MountName, starts: Vec<EpochStart>, frames: Vec<Frame> },
-    /// Whether a source is connected there.
+    /// Asks whether the node has a source for the mount.
     HasSource { envelope: Envelope, mount: MountName },
     /// A client's change.
     Propose(Box<Command>),
-    /// A client wants its lease to live on.
+    /// A client's lease renewal.
     KeepAlive { lease: LeaseId },
     /// A client's read.
     Read { key: String },
-    /// A source's next piece.
+    /// A source's next chunk.
     Source { mount: MountName, piece: Bytes },
     /// The id of the member with this peer URL.
     MemberAt { url: String },
 }
 
-/// What is answered.
+/// A node's reply.
 #[derive(Clone, Debug)]
 pub(crate) enum Reply {
     Raft(Bytes),
@@ -57,33 +57,35 @@ pub(crate) enum Reply {
         written_at: Option<Revision>,
         revision: Revision,
     },
-    /// What a lease's time to live is again, in seconds; 0: it is gone.
+    /// The renewed TTL in seconds, or 0 if the lease has expired.
     Alive(i64),
-    /// The newest frame that is there now.
+    /// The newest frame in the receiver's log.
     Frames {
         newest: Option<Position>,
     },
-    /// Whether a source is there.
+    /// Whether the node has a source.
     Source(bool),
     Member(Option<NodeId>),
     Failed(Failure),
 }
 
-/// Why not.
+/// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// Nobody lives there, or the connection was refused.
+    /// No node is running at the address, or the connection was refused.
     Unreachable,
-    /// Another node than was meant.
+    /// A different node has the address.
     WrongTarget,
-    /// Surely not carried out; who leads, where known.
+    /// The request was not applied. Holds the leader, if known.
     NotLeader(Option<NodeId>),
-    /// Surely not carried out.
+    /// The request was not applied, because there is no majority.
     NoQuorum,
-    /// The machine refused it.
+    /// The state machine refused the command.
     Refused(Refusal),
-    /// Frames of an epoch that is over.
+    /// The frames belong to an old epoch.
     Stale,
-    /// Whatever: it may be carried out or not.
+    /// The request may or may not have been applied.
     Unknown,
 }
+
+//~ Place>Address

@@ -1,4 +1,4 @@
-//! Time, and all that happens in it.
+//! The simulation loop: advances virtual time, and runs the final checks.
 
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 
@@ -21,30 +21,30 @@ use crate::{
     wire::Place,
 };
 
-/// How finely time goes on.
+/// The step of virtual time.
 const TICK_MS: u64 = 4;
-/// Places in the network.
+/// The number of node addresses in the network.
 const PLACES: usize = 7;
 const CLIENTS: u32 = 5;
 const ENCODERS: u64 = 2;
 /// Clients that want locks.
 const HOLDERS: u32 = 4;
-/// Who writes all the time, and who writes large values.
+/// The probe writer and the writer of large values.
 const WRITERS: u64 = 2;
-/// How long a cluster may take to be made, and to be whole again after the last fault.
+/// How long the cluster may take to form. `CONVERGENCE_TIMEOUT_MS` applies after the last fault.
 const MAKE_LIMIT_MS: u64 = 20_000;
 const WHOLE_LIMIT_MS: u64 = 30_000;
-/// How long a removed node goes on as if it did not know.
+/// How long a removed node keeps running, unaware of its removal.
 const ZOMBIE_MS: std::ops::RangeInclusive<u64> = 500..=5_000;
-/// Placements that the search for an order may make for a key.
+/// The most steps per key that the linearizability search may take.
 const STEPS_MAX: usize = 2_000_000;
 
-/// A run.
+/// The state of a run.
 pub(crate) struct World {
     pub(crate) now_ms: u64,
     pub(crate) shared: Shared,
     pub(crate) slots: Vec<Slot>,
-    /// A membership change is being made.
+    /// Whether a membership change is in progress.
     pub(crate) changing: bool,
     pub(crate) crowd: Crowd,
     clients: Driven,
@@ -98,7 +98,8 @@ impl World {
             }
             nemesis.heal(self);
             self.become_whole();
-            // What was found first says more than what follows, and clients that were cut off have not told all.
+            // After an earlier finding the histories are incomplete, and further findings would only be its
+            // consequences.
             if !self.shared.findings.any() {
                 self.check();
             }
@@ -122,7 +123,7 @@ impl World {
         }
     }
 
-    /// Makes a cluster of three or five; clients come when it is made.
+    /// Creates a cluster of three or five nodes, and then starts the clients.
     fn make(&mut self) -> bool {
         let count = if self.dice.chance(500) { 3 } else { 5 };
         let voters: Vec<(NodeId, usize)> = (0..count).map(|place| (0x100 + place as NodeId, place)).collect();
@@ -190,7 +191,7 @@ impl World {
         self.clients.spawn(admin.remove(id, place));
     }
 
-    /// Time goes on by one tick, for all.
+    /// Advances all nodes and clients by one tick.
     fn tick(&mut self) {
         self.now_ms += TICK_MS;
         self.carry_out();
@@ -202,7 +203,7 @@ impl World {
                 Packet::Request { to, .. } | Packet::Reply { to: Place::Node(to), .. } => {
                     self.slots[to].deliver(packet, &self.shared.net);
                 }
-                // Who does not wait any more needs no answer.
+                // Sending fails if the caller has timed out, which is fine.
                 Packet::Reply { reply, answer, .. } => drop(answer.send(*reply)),
                 Packet::Lost { .. } => {}
             }
@@ -217,7 +218,7 @@ impl World {
         panics::all().into_iter().for_each(|panic| self.shared.findings.inside(panic));
     }
 
-    /// What the administrator asks for.
+    /// Applies the administrator's orders.
     fn carry_out(&mut self) {
         let orders = std::mem::take(&mut *self.orders.lock().expect(UNPOISONED));
         for order in orders {
@@ -261,7 +262,7 @@ impl World {
         }
     }
 
-    /// Everybody is back, clients finish, and all members come to hold the same.
+    /// Stops the clients, and runs until all nodes are back and have applied the whole log.
     fn become_whole(&mut self) {
         self.crowd.stop.store(true, Ordering::Relaxed);
         let until_ms = self.now_ms + WHOLE_LIMIT_MS;
@@ -299,7 +300,7 @@ impl World {
         known == statuses.len() && statuses.iter().all(|s| s.applied_index == leader.last_log_index)
     }
 
-    /// The checkers.
+    /// Runs the checkers on the recorded histories and final states.
     fn check(&self) {
         let findings = &self.shared.findings;
         let history = self.crowd.history();
@@ -349,3 +350,5 @@ fn final_state(slot: &Slot) -> Option<FinalState> {
         })
     })
 }
+
+//~ PLACES>SLOTS MAKE_LIMIT_MS>BOOTSTRAP_TIMEOUT_MS WHOLE_LIMIT_MS>CONVERGENCE_TIMEOUT_MS carry_out>apply_orders become_whole>converge is_whole>has_converged dice>rng

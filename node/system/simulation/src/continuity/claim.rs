@@ -21,13 +21,13 @@ use super::{
 const START_MS: u64 = 1_798_761_600_000;
 /// How far ahead `epoch-limit` is set, in seconds.
 const EPOCH_LIMIT_S: u64 = 2;
-/// Before an unanswered request is repeated.
+/// The delay before an unanswered request is repeated.
 const RETRY_MS: u64 = 250;
 /// A claim that is not stored by then is provisional.
 const STORE_TIMEOUT_MS: u64 = 1_500;
 /// How long the previous holder, and any node that has not reported lately, is given to report the end of its log.
 const HEAD_TIMEOUT_MS: u64 = 300;
-/// The same at most for the other nodes, and for fetching the frames.
+/// The longest wait for the other nodes' log ends, and for fetching the frames.
 const TAIL_TIMEOUT_MS: u64 = 2_000;
 
 /// Why a node claims the mount.

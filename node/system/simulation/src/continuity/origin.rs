@@ -22,7 +22,7 @@ const SOURCE_TIMEOUT_MS: u64 = 10_000;
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 /// A source that has given way leaves this much time for its successor's claim.
 const GIVE_WAY_MS: u64 = 1_000;
-/// Before a fallback or a waiting source that was refused tries again.
+/// The delay before a refused fallback or waiting source tries again.
 const RETRY_MS: u64 = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl Node {
         }
     }
 
-    /// The holder has a working source.
+    /// Handles an attempt that was refused because the holder has a working source.
     pub(super) fn refused(&mut self, attempt: &Attempt, env: &mut Env) {
         env.ledger.note("refusals", format_args!("node {}, {:?}", self.index, attempt.programme));
         match (attempt.purpose, attempt.programme) {

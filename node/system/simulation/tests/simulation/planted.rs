@@ -4,12 +4,12 @@ use std::ops::RangeInclusive;
 
 use autoradio_simulation::{Planted, Scenario, Single, simulate};
 
-/// Runs seeds until one finds something that says `what`.
+/// Runs seeds until one has a finding that contains `what`.
 fn caught(planted: Planted, what: &str, seeds: u64) {
     caught_under(None, planted, what, 1..=seeds);
 }
 
-/// The same, where all faults are of one kind.
+/// Like `caught`, optionally with single faults of one kind.
 fn caught_under(single: Option<Single>, planted: Planted, what: &str, seeds: RangeInclusive<u64>) {
     for seed in seeds.clone() {
         let report = simulate(&Scenario { planted, single, ..Scenario::of_seed(seed) });
@@ -29,8 +29,9 @@ fn an_acknowledgement_before_the_sync_is_caught_on_the_disks() {
 #[test]
 fn an_acknowledgement_before_the_sync_is_caught_by_what_clients_were_told() {
     let planted = Planted { ack_before_sync: true, histories_only: true, ..Planted::default() };
-    // One in some dozens: what was lost must have been told to a client, and a leader must come without it.
-    // It begins with the one that did last.
+    // Only one seed in several dozen finds this: a client must have seen the lost write, and a node without it must
+    // become
+    // leader. The range starts at a seed that is known to find it.
     caught_under(None, planted, "not linearizable", 30..=119);
 }
 
@@ -44,14 +45,14 @@ fn a_stale_read_after_a_pause_is_caught() {
     caught(Planted { read_without_barrier: true, ..Planted::default() }, "not linearizable", 90);
 }
 
-/// A leader that had been stopped answered keep-alives of leases that its successor had revoked.
+/// Regression test: a leader that resumed from a pause renewed leases that its successor had revoked.
 #[test]
 fn a_leader_that_vouches_by_what_it_knew_before_a_pause_is_caught() {
     let planted = Planted { old_word: true, ..Planted::default() };
     caught_under(Some(Single::Paused), planted, "two held a lock at once", 1..=40);
 }
 
-/// One value of 1.4 MB over 100 Mbit/s stopped all changes.
+/// Regression test: one value of 1.4 MB over a 100 Mbit/s link blocked all writes.
 #[test]
 fn appends_that_must_be_answered_within_a_heartbeat_are_caught() {
     let planted = Planted { hurried_appends: true, ..Planted::default() };
@@ -62,3 +63,5 @@ fn appends_that_must_be_answered_within_a_heartbeat_are_caught() {
 fn a_lease_without_fencing_is_caught() {
     caught(Planted { no_fence: true, ..Planted::default() }, "when it knew of epoch", 20);
 }
+
+//~ an_acknowledgement_before_the_sync_is_caught_on_the_disks>ack_before_sync_is_caught_on_disk an_acknowledgement_before_the_sync_is_caught_by_what_clients_were_told>ack_before_sync_is_caught_in_client_histories a_leader_that_vouches_by_what_it_knew_before_a_pause_is_caught>stale_keep_alive_after_a_pause_is_caught

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use autoradio_simulation::{Report, Scenario, Single, simulate};
 
-/// Seeds of one test: several tests run side by side.
+/// Seeds per test. The seeds are split over several tests so that they run in parallel.
 const SEEDS: u64 = 8;
 
 fn passes(from: u64) {
@@ -21,7 +21,7 @@ fn passes(from: u64) {
         total.holds += report.holds;
         total.longest_outage_ms = total.longest_outage_ms.max(report.longest_outage_ms);
     }
-    // Runs in which nothing happens show nothing.
+    // Make sure that the runs exercised the cluster.
     assert!(total.answered > 1_000 && total.faults > 40, "{total:?}");
     assert!(total.snapshots_taken > 0 && total.membership_changes > 0 && total.epochs > 10, "{total:?}");
     assert!(total.holds > 10 && total.longest_outage_ms > 0, "{total:?}");
@@ -42,7 +42,7 @@ fn seeds_pass_3() {
     passes(2_001);
 }
 
-/// Writes go on within seconds after each single fault; in a run where they do not, that is a finding.
+/// The simulation reports a finding if writes do not resume within seconds after a single fault.
 #[test]
 fn no_single_fault_stops_writes_for_long() {
     for single in Single::ALL {
@@ -53,8 +53,8 @@ fn no_single_fault_stops_writes_for_long() {
     }
 }
 
-/// A voter whose disk took a tenth of a second for its vote stood itself as soon as that was written, and deposed the leader that it had
-/// just elected: five seconds without a write after a cut of two.
+/// Regression test: a voter that needed 100 ms to sync its vote started its own election right afterwards, and deposed
+/// the leader it had just elected. A partition of two seconds caused a write outage of five.
 #[test]
 fn who_has_just_voted_does_not_stand() {
     for seed in [31, 32, 39, 44] {
@@ -63,8 +63,8 @@ fn who_has_just_voted_does_not_stand() {
     }
 }
 
-/// Where tokio's dice take a seed (`scripts/simulate` builds it so), the same seed is the same run to the last event. Elsewhere
-/// openraft chooses between two events of one instant as it likes, and what it is put through is still the same.
+/// With a seeded tokio RNG, as `scripts/simulate` builds it, a seed determines every event. Without it, openraft orders
+/// simultaneous events randomly, and only the injected faults are the same.
 #[test]
 fn the_same_seed_gives_the_same_run() {
     let run = |seed| simulate(&Scenario { faults_ms: 12_000, ..Scenario::of_seed(seed) });
@@ -86,3 +86,5 @@ fn the_same_seed_gives_the_same_run() {
     }
     assert_eq!(traces.len() as u64, seeds, "other seeds give other runs");
 }
+
+//~ who_has_just_voted_does_not_stand>node_that_just_voted_starts_no_election
