@@ -27,7 +27,7 @@ pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
         listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),
         // Listeners may be served by another device than the one that is measured.
         sent_bytes_per_s: metrics.sent_rate().max(metrics.device_rate(ctx.config.detected.device.as_deref())),
-        needed_bytes_per_s: Some(ctx.air.bandwidth.refresh(&ctx.http.on_air, &mounts, metrics.replication_rate())),
+        needed_bytes_per_s: Some(ctx.http.bandwidth.refresh(&ctx.http.on_air, &mounts, metrics.replication_rate())),
         bwlimit_is_guess: ctx.config.detected.bwlimit_is_guess,
         applied_index: ctx.raft.status().applied_index,
         icecast: metrics.icecast.icecast.get().to_string(),

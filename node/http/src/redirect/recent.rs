@@ -11,7 +11,7 @@ use autoradio_placement::{
 
 /// How many were sent to whom, since which report.
 #[derive(Clone, Debug, Default)]
-pub struct SentAway {
+pub(crate) struct SentAway {
     sent: BTreeMap<NodeId, Sent>,
     /// The last view that was asked about, and what is foreseen of it: a crowd must not have it copied for each.
     last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
@@ -38,7 +38,7 @@ impl Sent {
 
 impl SentAway {
     /// A listener of the mount was sent to the node.
-    pub fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
+    pub(crate) fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
         let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
         let one = Sent { sequence, listeners: 1, bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)) };
         let sent = self.sent.entry(node).or_default();
@@ -53,7 +53,7 @@ impl SentAway {
     }
 
     /// The view as it will be when those have arrived. Who still has it when the next one is noted has it copied.
-    pub fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+    pub(crate) fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
         if let Some((_, foreseen)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
             return foreseen.clone();
         }

@@ -17,7 +17,7 @@ const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Where a listener goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Destination {
+pub(crate) enum Destination {
     /// To this node's Icecast, by this URL.
     Icecast(NodeId, String),
     /// Every Icecast's node is full.
@@ -41,7 +41,7 @@ fn url(view: &ClusterView, member: &Member, mount: &MountName) -> Option<String>
 
 /// Where this node's listener of the number `turn` goes.
 #[must_use]
-pub fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
+pub(crate) fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
     // Icecast does not know FLAC without Ogg, and keeps no header for who comes later.
     let mut logs = running(view).filter_map(|(_, load)| load.mounts.get(mount)).filter(|log| log.live);
     if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
@@ -83,7 +83,11 @@ fn in_turn(nodes: &[Weighted], turn: u64, weight: fn(u64) -> u64) -> Option<Node
 /// Where a source goes; `None` where no Icecast takes one. To this node, which is known to live, unless the mount's source is here: an
 /// Icecast takes one for a path. The credentials that it came with are in the URL, since ffmpeg takes none along.
 #[must_use]
-pub fn for_source(view: &ClusterView, mount: &MountName, credentials: Option<(String, String)>) -> Option<String> {
+pub(crate) fn for_source(
+    view: &ClusterView,
+    mount: &MountName,
+    credentials: Option<(String, String)>,
+) -> Option<String> {
     with_inlets(&view.catalog).contains(mount).then_some(())?;
     let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
     let is_origin = |member: &Member| claim.is_some_and(|claim| claim.origin.node == member.id);

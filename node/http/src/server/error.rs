@@ -2,7 +2,7 @@
 
 /// Why the server closed a connection.
 #[derive(Debug, thiserror::Error)]
-pub enum FrontError {
+pub(crate) enum FrontError {
     /// The connection failed, or the client closed it.
     #[error("the connection broke: {0}")]
     Io(#[from] std::io::Error),

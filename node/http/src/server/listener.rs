@@ -38,10 +38,10 @@ mod table;
 mod task;
 mod unsent;
 
-pub use fanout::Fanout;
+pub(crate) use fanout::Fanout;
 use hold::{RETURN_LIMIT, awaits_fallback, hold_of, is_heard, until_current};
-pub use progress::Progress;
-pub use reconnects::Reconnects;
+pub(crate) use progress::Progress;
+pub(crate) use reconnects::Reconnects;
 
 /// A transcoder's burst: enough to detect the codec, and short so that little audio repeats when the transcoder
 /// restarts.

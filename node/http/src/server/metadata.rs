@@ -65,10 +65,9 @@ pub(crate) async fn serve(
         return request.refuse(&Refuse::Other(400, "Source does not exist".into())).await;
     };
     // Panels send titles under Icecast's name for its administrator.
-    let as_admin = request
-        .head
-        .basic_auth()
-        .filter(|(user, _)| user == panel::ADMIN && *user != settings.username && !settings.djs.contains_key(user));
+    let as_admin = request.head.basic_auth().filter(|(user, _)| {
+        user == crate::panel::rules::ADMIN && *user != settings.username && !settings.djs.contains_key(user)
+    });
     let right = match password.or(as_admin.as_ref().map(|(_, password)| password.as_str())) {
         Some(password) => front.password_right(mount, &settings, password, request.from).await.map(|()| None),
         None => front.authorized(mount, &settings, &request).await.map(|sender| Some(sender.dj)),

@@ -32,7 +32,7 @@ pub(crate) mod transport;
 
 use std::net::SocketAddr;
 
-pub use error::FrontError;
+pub(crate) use error::FrontError;
 
 use crate::redirect;
 use autoradio_runtime::date;

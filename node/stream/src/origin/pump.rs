@@ -52,9 +52,9 @@ const TIME_EVERY: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     /// The store's revision at the time of the login.
-    pub(crate) revision: u64,
+    pub revision: u64,
     /// The DJ's password hash at the time of the login. Empty for other sources.
-    pub(crate) dj_hash: String,
+    pub dj_hash: String,
 }
 
 impl Login {

@@ -9,7 +9,7 @@ use autoradio_icy::{forwarded::Client, head::MAX_HEAD_BYTES};
 use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
 
 use crate::hls::rules as hls;
-pub use stream::Stream;
+pub(crate) use stream::Stream;
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},

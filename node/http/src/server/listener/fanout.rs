@@ -70,7 +70,7 @@ impl Fanout {
 
 impl Entry<'_> {
     /// Passes the listener to the loop, as a row.
-    pub(crate) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
+    pub(super) fn enter(self, ctx: &Context, socket: Socket, listener: Box<Listener>) -> io::Result<()> {
         self.0.send(Row { socket: socket.into_std()?, listener, request: ctx.handover.request() });
         Ok(())
     }

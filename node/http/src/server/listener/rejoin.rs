@@ -27,7 +27,7 @@ impl Listener {
 
 impl Progress {
     /// Continues at a frame boundary at the live position. There is no burst, because the player's buffer is full.
-    pub(crate) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
+    pub(super) async fn rejoin(&mut self, ctx: &Context, listening: &mut Listening) -> Result<(), Ended> {
         let began = Instant::now();
         let Joined { mut burst, start: (chain, header_bytes), number } = loop {
             match join_now(ctx, listening, Burst::Of(Duration::ZERO)).await {
