@@ -1,5 +1,5 @@
-//! Real processes that are killed, stopped, cut off, starved and misled, one fault after the other and then all at once,
-//! under real clients whose histories are checked (`chaos-load`). A minute and a half of it here; `scripts/chaos` takes ten.
+//! Injects faults into real nodes, first one at a time and then overlapping, while `chaos-load` checks the clients'
+//! histories. The test runs for 90 seconds; `scripts/chaos` runs it for ten minutes.
 
 use std::{
     fs::File,
@@ -15,22 +15,22 @@ mod faults;
 mod nemesis;
 mod perf;
 
-/// How long the clients go on; `AUTORADIO_CHAOS_SECONDS` says otherwise.
+/// How long the clients run, unless `AUTORADIO_CHAOS_SECONDS` is set.
 const SECONDS: u64 = 90;
-/// Deaths of a leader while all else is well, first of all.
+/// The run starts with this many leader kills in a healthy cluster.
 const LEADERS: usize = 3;
 /// How long writes may pause after a single fault. Only `scripts/chaos`, which sets `AUTORADIO_CHAOS_OUTAGE_MS`, fails on it.
 const OUTAGE_GOAL: Duration = Duration::from_secs(4);
-/// The clients' end comes so long after the last fault.
+/// The clients keep running for this long after the last fault.
 const QUIET: Duration = Duration::from_secs(4);
-/// How long the clients may take to see all members whole again, and to check.
+/// How long `chaos-load` may take to wait for convergence and run its checks.
 const CHECKED_WITHIN: Duration = Duration::from_secs(120);
 
 fn number_from(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-/// The kinds of faults that are made: those in `AUTORADIO_CHAOS_FAULTS`, else all that this machine can make.
+/// The faults to inject: those in `AUTORADIO_CHAOS_FAULTS`, or by default all that this machine supports.
 fn kinds(cluster: &mut Cluster) -> Vec<Kind> {
     let named = std::env::var("AUTORADIO_CHAOS_FAULTS").unwrap_or_default();
     let is_meant = |kind: &Kind| named.is_empty() || named.split([' ', ',']).any(|name| name == kind.name());
@@ -96,9 +96,11 @@ fn no_promise_is_broken_under_chaos() {
     }
 }
 
-/// The longest outage after a fault that came alone.
+/// The longest write outage after a single fault.
 fn longest_alone_ms(said: &str) -> u64 {
     let outage = |line: &str| line.strip_prefix("outage ")?.split(' ').next()?.parse::<u64>().ok();
     let alone = said.lines().filter(|line| line.contains(nemesis::ALONE));
     alone.filter_map(outage).max().expect("there was a single fault")
 }
+
+//~ said>report is_meant>is_selected meant>selected left_out>skip_fault CHECKED_WITHIN>CHECK_TIMEOUT

@@ -1,17 +1,16 @@
-//! Client libraries that are not ours do their ordinary work while the leader is killed; and a leader that was stopped
-//! for a while tells nothing old.
+//! Third-party client libraries keep working while the leader is killed, and a paused leader serves no stale reads.
 
 use std::time::{Duration, Instant};
 
 use autoradio_system::{Cluster, Host, Job, TIMEOUT, wait_until};
 
-/// Writes after which the leader is killed: the client is in the middle of its work.
+/// The client's output line after which the leader is killed, in the middle of the workload.
 const KILL_AFTER: &str = "acknowledged 100\n";
 
-/// A client's whole work: an election, and a lease that outlives its first time to live.
+/// The timeout of a client's workload, which includes an election and more than one lease TTL.
 const WORK: Duration = Duration::from_secs(90);
 
-/// The node that node `n` says leads.
+/// The leader according to node `n`.
 fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
     let status = cluster.status(n);
     let name = status["nodes"].as_array()?.iter().find(|n| n["role"] == "leader")?["name"].as_str()?.to_owned();
@@ -53,7 +52,7 @@ fn pythons_etcd3_works_through_a_kill() {
     works_through_a_kill("python-etcd3", &["/usr/bin/python3", script], |n| Host::Node(n).ip());
 }
 
-/// etcd #20418: a leader whose process had been stopped answered linearizable reads with what was old.
+/// Guards against etcd's bug 20418: a leader that resumed from a pause returned stale data to linearizable reads.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
@@ -73,7 +72,7 @@ fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
         let after = format!("{round} after");
         wait_until("another leader takes a write", TIMEOUT, || etcdctl(other, &["put", "k", &after]));
         cluster.resume(stopped);
-        // At once, and until it has noticed: no answer is no lie.
+        // Read immediately and repeatedly. A failed read is acceptable, but a stale one is not.
         let mut answers = 0;
         wait_until("it has answered", TIMEOUT, || {
             let found = etcdctl(stopped, &["get", "k", "--print-value-only"])?;
@@ -83,3 +82,5 @@ fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
         });
     }
 }
+
+//~ WORK>WORKLOAD_TIMEOUT

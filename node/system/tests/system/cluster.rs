@@ -24,7 +24,7 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
     record_time("the first node starts", started.elapsed(), Duration::from_secs(5));
     (2..=3).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, 3);
-    // One leader, the same one to all, and the same picture everywhere.
+    // All nodes agree on the leader, the members and the cluster id.
     let elected = leader(&cluster, 1);
     assert!(elected.is_some());
     for n in 1..=3 {
@@ -46,12 +46,12 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
         });
     }
     record_time("a new mount is on every node", created.elapsed(), Duration::from_secs(1));
-    // Only the hash is stored, and shown nowhere.
+    // Neither the password nor its hash is shown.
     for n in 1..=3 {
         let shown = cluster.json(n, &["show-mount", "/live.ogg"]).to_string();
         assert!(!shown.contains(&credentials.password) && !shown.contains("argon2"), "{shown}");
     }
-    // Joining twice says that it is a member already.
+    // A second join reports that the node is already a member.
     let program = autoradio_system::program("autoradio-node");
     let socket = cluster.socket(2).display().to_string();
     let again = cluster
@@ -59,7 +59,7 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
         .exec(Host::Node(2), &[program.to_str().expect("a plain path"), "join", "host1", "--admin-socket", &socket]);
     let said = String::from_utf8_lossy(&again.stdout).into_owned() + &String::from_utf8_lossy(&again.stderr);
     assert!(again.status.success() && said.contains("already"), "{said}");
-    // Errors are for people, exit codes for programs.
+    // Each kind of error has its own exit code.
     let (code, _, said) = cluster.radioctl(1, &["create-mount", "/live.ogg"]);
     assert_eq!(code, 4, "{said}");
     let (code, _, said) = cluster.radioctl(1, &["show-mount", "/nothing"]);
@@ -87,15 +87,15 @@ fn the_majority_goes_on_without_the_leader_and_one_history_remains() {
         (code == 0 || code == 4).then_some(())
     });
     record_time("the majority accepts a write after the leader is cut off", outage, Duration::from_secs(3));
-    // The minority serves on, those who listen and those who come,
+    // The minority keeps serving existing and new listeners.
     there.wait_more(60_000, TIMEOUT);
     let newcomer = Recording::start(&cluster.testbed, "newcomer.mp3", Host::Node(leader), "/live.mp3");
     newcomer.wait_more(20_000, TIMEOUT);
-    // refuses changes, says so, and still answers.
+    // It rejects changes and gives the reason.
     let (code, out, err) = cluster.radioctl(leader, &["create-mount", "/in-the-minority.mp3"]);
     assert!(code == 6 || code == 7, "{code} {out}{err}");
     assert!(err.contains("majority"), "{err}");
-    // The source's lease runs out at the majority meanwhile: those who can be reached are served on all the same.
+    // Meanwhile the source's lease expires in the majority. The minority's listeners are still served.
     there.wait_more(240_000, TIMEOUT);
     let status = cluster.status(leader);
     assert!(mounts(&status).contains(&"/live.mp3"), "{status}");
@@ -124,7 +124,7 @@ fn the_majority_goes_on_without_the_leader_and_one_history_remains() {
 #[ignore = "needs root and network namespaces"]
 fn nothing_acknowledged_is_lost_when_all_are_killed() {
     let mut cluster = Cluster::up(3);
-    // Written on every node until each is killed; what was acknowledged is remembered.
+    // Write on every node until it is killed, and record the acknowledged writes.
     let written = AtomicUsize::new(0);
     let acknowledged: Vec<String> = std::thread::scope(|scope| {
         let (cluster, written) = (&cluster, &written);
@@ -195,3 +195,5 @@ pub(crate) fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
     let name = status["nodes"].as_array()?.iter().find(|n| n["role"] == "leader")?["name"].as_str()?.to_owned();
     name.strip_prefix("host")?.parse().ok()
 }
+
+//~ said>message the_majority_goes_on_without_the_leader_and_one_history_remains>majority_continues_without_the_leader_and_histories_converge

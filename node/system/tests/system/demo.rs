@@ -1,11 +1,11 @@
-//! The demo by itself: what `scripts/demo` shows to somebody who has no terminal.
+//! Runs the demo without a terminal.
 
 use autoradio_system::{Host, Testbed, program};
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn the_demo_ends_by_itself_and_says_what_a_kill_cost() {
-    // Its fixed ports are free on a host of its own.
+    // The demo uses fixed ports, so it needs its own host.
     let testbed = Testbed::up(1);
     let binary = program("autoradio-node");
     let line = ["timeout", "90", binary.to_str().expect("a plain path"), "demo", "--seconds", "24"];
@@ -24,10 +24,12 @@ fn the_demo_ends_by_itself_and_says_what_a_kill_cost() {
             let after = heard.split(before).nth(1).and_then(|rest| rest.split_whitespace().next());
             after.and_then(|n| n.parse().ok()).unwrap_or_else(|| panic!("{before}: {heard}"))
         };
-        // Of 24 s; what the dead node had not passed on is under a second.
+        // The demo runs for 24 s. The killed node had less than a second of audio that it had not replicated.
         assert!(seconds("heard ") > 10.0, "{heard}");
         assert!(seconds("lost ") <= 1.0, "{heard}");
         assert!(seconds("twice ") < 0.01, "{heard}");
         assert!(heard.contains("reconnected 0x"), "{heard}");
     }
 }
+
+//~ said>printed

@@ -1,4 +1,4 @@
-//! Disks that rot or run full below one node: the others go on, and it comes back.
+//! Corrupt and full disks: the other nodes keep working, and the affected node recovers.
 
 use std::{
     fs::{self, OpenOptions},
@@ -14,14 +14,14 @@ use autoradio_system::{
 
 use crate::cluster::leader;
 
-/// Without writes while a full leader hands on.
+/// The longest write outage while a leader with a full disk hands over.
 const HANDED_OVER_MAX: Duration = Duration::from_secs(2);
-/// The size of a node's small disk: room for its store, and for what must stay free.
+/// The size of a node's small disk: enough for its store and the reserve of free space.
 const DISK_MIB: u64 = 160;
-/// What a disk that is full has left: less than the 64 MiB that must stay.
+/// The space left on a "full" disk: less than the reserve of 64 MiB.
 const LEFT_MIB: u64 = 24;
 
-/// Turns the bits of one byte in an entry that was acknowledged long ago, wherever in the log it is.
+/// Corrupts one byte of an old acknowledged entry, in whichever log file holds it.
 fn rot(cluster: &Cluster, n: usize, key: &str) {
     let found = ["journal-a", "journal-b", "db"].iter().find_map(|name| {
         let path = cluster.data_dir(n).join("raft/log").join(name);
@@ -59,7 +59,7 @@ fn a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data() {
     let said = cluster.log(3);
     assert!(said.contains("raft.damaged-") && said.contains("node remove") && said.contains("join"), "{said}");
     assert!(!said.contains("panicked"), "{said}");
-    // Nor does it come back as if nothing had been.
+    // A second start must fail too.
     cluster.restart(3);
     assert_eq!(cluster.wait_exit(3), 65, "it refuses again: {}", cluster.log(3));
 
@@ -79,21 +79,21 @@ fn a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data() {
     println!("{} writes are on the machine whose log had rotted", written.len());
 }
 
-/// A node's data folder is a small disk of its own: in what the node sees, and nobody else.
+/// Mounts a small tmpfs as the node's data folder. Only the node's process sees it.
 fn small_disk(cluster: &mut Cluster, n: usize) {
     let data = cluster.data_dir(n).display().to_string();
     let script = format!("mount -t tmpfs -o size={DISK_MIB}m,mode=700 small-disk {data} && exec \"$@\"");
     cluster.run_by(n, ["bash", "-c", &script, "small-disk"].map(str::to_owned).to_vec());
 }
 
-/// What takes the room on a node's disk, as the node sees it.
+/// The path of the file that fills the node's disk, through the node's mount namespace.
 fn ballast(cluster: &Cluster, n: usize) -> PathBuf {
     let data = cluster.data_dir(n);
     let inside = data.strip_prefix("/").expect("a whole path");
     PathBuf::from(format!("/proc/{}/root", cluster.pid(n))).join(inside).join("ballast")
 }
 
-/// Fills a node's disk, and waits until it says so.
+/// Fills a node's disk, and waits until the node reports it as full.
 fn fill(cluster: &Cluster, n: usize) {
     let path = ballast(cluster, n).display().to_string();
     let folder = path.trim_end_matches("/ballast");
@@ -105,7 +105,7 @@ fn fill(cluster: &Cluster, n: usize) {
     wait_full(cluster, n, true);
 }
 
-/// Makes room again, and waits until the node says so.
+/// Frees the space, and waits until the node reports that.
 fn make_room(cluster: &Cluster, n: usize) {
     fs::remove_file(ballast(cluster, n)).expect("the ballast is there");
     wait_full(cluster, n, false);
@@ -137,7 +137,7 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
     assert_eq!(leader(&cluster, 3), Some(1));
 
-    // The leader first: another leads, and writes go on.
+    // Fill the leader's disk. Another node takes over, and writes continue.
     let since = SystemTime::now();
     fill(&cluster, 1);
     wait_until("another leads", TIMEOUT, || leader(&cluster, 3).filter(|n| *n != 1));
@@ -148,7 +148,8 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     let (code, said, _) = cluster.radioctl(3, &["status"]);
     assert!(code == 8 && said.contains("host1's disk is full"), "{code} {said}");
 
-    // A majority: refused in etcd's words, while streams, reads and DNS go on at the full nodes.
+    // With a majority of disks full, writes fail with etcd's error. Streams, reads and DNS keep working on the full
+    // nodes.
     fill(&cluster, 2);
     let refused = |said: &str| said.contains("mvcc: database space exceeded");
     wait_until("writes are refused", TIMEOUT, || refused(&cluster.etcdctl(3, &["put", "k", "v"]).2).then_some(()));
@@ -170,3 +171,5 @@ fn a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there
     let (_, out, _) = cluster.etcdctl(1, &["get", "steady/", "--prefix", "--keys-only", "--consistency=s"]);
     assert!(written.iter().all(|key| out.contains(key.as_str())), "all that was acknowledged is at host1");
 }
+
+//~ rot>corrupt_entry said>message a_rotten_log_is_moved_aside_and_the_node_joins_anew_with_equal_data>corrupt_log_is_moved_aside_and_the_node_rejoins_with_equal_data a_full_disk_stops_no_stream_and_a_full_majority_takes_writes_again_when_there_is_room>full_disk_stops_no_stream_and_writes_resume_when_space_is_freed

@@ -1,4 +1,4 @@
-//! Every encoder with its habits, each against a node and heard by a decoder.
+//! Runs each real encoder against a node, and decodes what a listener receives.
 
 use std::{
     os::unix::fs::PermissionsExt,
@@ -12,12 +12,12 @@ use autoradio_system::{
 
 const NODE: Host = Host::Node(1);
 
-/// Has `start` start an encoder, and hears it.
+/// Starts an encoder with `start`, and checks that a listener receives a clean stream.
 fn heard(name: &str, encoding: Encoding, start: impl FnOnce(&Testbed, &Credentials) -> Job) {
     let cluster = Cluster::up(1);
     let credentials = cluster.create_mount(1, &format!("/{name}.{}", encoding.ending()));
     let mut encoder = start(&cluster.testbed, &credentials);
-    // liquidsoap computes for seconds before it connects.
+    // liquidsoap needs several seconds to start.
     let limit = Duration::from_secs(if name == "liquidsoap" { 60 } else { 20 });
     wait_until(&format!("{name} is on air"), limit, || cluster.origin(1, &credentials.mount));
     let file = format!("{name}.{}", encoding.ending());
@@ -39,7 +39,7 @@ fn file(testbed: &Testbed, encoding: Encoding) -> String {
     encoding.make_file(&testbed.folder("audio"), 60).display().to_string()
 }
 
-/// A configuration with a password in it: ezstream wants it to be nobody else's.
+/// Writes a configuration file with mode 0600, which ezstream requires for a file with a password.
 fn config(path: PathBuf, text: &str) -> String {
     std::fs::write(&path, text).expect("written");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("mode set");
@@ -165,11 +165,11 @@ fn titles_and_refusals() {
 
     let _encoder = FfmpegLoop::start(testbed, Encoding::Mp3, &c, &[NODE]);
     wait_until("on air", Duration::from_secs(10), || cluster.origin(1, "/live.mp3"));
-    // In use, on either node.
+    // Both nodes refuse a second source.
     for host in ["10.77.0.1", "10.77.0.2"] {
         assert_eq!(curl(&[&put[..], &["-u", &login, &format!("http://{host}/live.mp3")]].concat()), "403", "{host}");
     }
-    // A title set at the node that is not the origin is heard at both.
+    // A title that is set at a node other than the origin reaches the listeners of both nodes.
     let set = "http://10.77.0.2/admin/metadata?mode=updinfo&mount=/live.mp3&song=Nina%20Simone%20-%20Sinnerman";
     assert_eq!(curl(&["-u", &login, set]), "200");
     assert_eq!(curl(&["-u", "source:wrong", set]), "401");

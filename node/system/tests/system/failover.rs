@@ -1,4 +1,4 @@
-//! `kill -9` of the origin: nobody who listens elsewhere notices.
+//! Listeners on other nodes are not affected when the origin is killed.
 
 use std::{
     collections::BTreeMap,
@@ -10,12 +10,12 @@ use autoradio_system::{
     record_time, wait_until,
 };
 
-/// What was on its way to the dead node, and what its last batch held: at most this much may be missing.
+/// The most audio that may be lost: what was in flight to the killed node, plus its last unreplicated batch.
 const LOST_MS_MAX: i64 = 1_000;
-/// From the encoder's return, which is its next write, to the new lease; and a half for what looks.
+/// The goal for a new claim, from the encoder's next write. It includes half a second for polling.
 const LEASE_LIMIT: Duration = Duration::from_millis(2_500);
 
-/// Every packet by name: the encoder sends a file whose packets all differ, and the recordings are looked up in it.
+/// The encoder sends a file of unique packets, so that each received packet can be identified.
 fn packets_by_name(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live");
@@ -52,14 +52,14 @@ fn packets_by_name(encoding: Encoding) {
         println!("{encoding:?}: {lost_ms} ms died with the origin");
         assert!(lost_ms <= LOST_MS_MAX, "{lost_ms} ms");
     }
-    // What reached one follower reached both listeners: the same gap, the same packets.
+    // Both listeners must have the same packets and the same gap.
     let [one, other] = &heard;
     let range = one[0].max(other[0])..=one[one.len() - 1].min(other[other.len() - 1]);
     let common = |heard: &[usize]| heard.iter().copied().filter(|i| range.contains(i)).collect::<Vec<_>>();
     assert_eq!(common(one), common(other));
 }
 
-/// Real ffmpegs, restarted from nothing: real decoders hear one stream.
+/// ffmpeg restarts after the kill, and real decoders must still see one continuous stream.
 fn decoders_notice_nothing(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live");
@@ -107,3 +107,5 @@ for_each_encoding!(
     Opus every_packet_is_heard_once_opus decoders_notice_nothing_opus,
     WebM every_packet_is_heard_once_webm decoders_notice_nothing_webm
 );
+
+//~ LEASE_LIMIT>CLAIM_GOAL

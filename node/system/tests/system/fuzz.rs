@@ -1,19 +1,19 @@
-//! Random requests to the etcd API of three nodes (`etcd-fuzz`), while a stream is on the air: no node ends, freezes or answers
-//! nothing for long, all hold the same in the end, and a listener hears no gap. Two minutes of it here; `scripts/fuzz-etcd` takes
-//! an hour.
+//! Runs `etcd-fuzz` against three nodes while a stream is on air. No node may exit or become unresponsive, all members
+//! must end up equal, and a listener must receive the stream without a gap. The test runs for two minutes;
+//! `scripts/fuzz-etcd` runs it for an hour.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use autoradio_system::{Cluster, Encoding, Host, RawSource, Recording, TIMEOUT, program, wait_until};
 
 const HOSTS: usize = 3;
-/// How long it is asked; `AUTORADIO_FUZZ_SECONDS` says otherwise.
+/// How long the fuzzer runs, unless `AUTORADIO_FUZZ_SECONDS` is set.
 const SECONDS: u64 = 120;
-/// How long the program may take beside that, to compare the members.
+/// Additional time for the fuzzer to compare the members.
 const FINALS_WITHIN: Duration = Duration::from_secs(120);
-/// The mount; before all names that are asked for, so that no range with one of these has it.
+/// The name sorts before all names that the fuzzer uses, so that no generated range includes it.
 const MOUNT: &str = "/a-stream";
-/// Audio that is sent before and after.
+/// Extra audio for the time before and after the fuzzing.
 const MARGIN_S: u64 = 180;
 
 fn number_from(variable: &str) -> Option<u64> {
@@ -68,3 +68,5 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     assert_eq!(same, heard.len(), "a gap after {same} of {} bytes, seed {seed}", heard.len());
     println!("{} bytes were heard without a gap", heard.len());
 }
+
+//~ said>report FINALS_WITHIN>COMPARE_TIMEOUT

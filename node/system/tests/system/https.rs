@@ -1,4 +1,4 @@
-//! Certificates by ACME, from pebble: the short form of `scripts/try-https`.
+//! Gets ACME certificates from pebble. This is a short run of `scripts/try-https`.
 
 use std::process::{Command, Stdio};
 

@@ -1,4 +1,4 @@
-//! Icecast beside every node.
+//! The local Icecast of each node.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ fn every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash() {
     for n in 1..=3 {
         heard_at_icecast(&cluster, n);
     }
-    // A crash, and another whenever it is back, until status says so: the first one is over before it is reported.
-    // Processes are looked for on the host only.
+    // Kill Icecast repeatedly until the status shows it, because it restarts faster than a single crash is reported.
+    // `--ns` limits the kill to this host's network namespace.
     let script = "pkill -KILL --exact icecast2 --ns $$ --nslist net";
     let kill = || cluster.testbed.exec(Host::Node(3), &["bash", "-c", script]).status.success();
     assert!(kill(), "icecast of host3 was running");
@@ -32,12 +32,13 @@ fn every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash() {
     heard_at_icecast(&cluster, 3);
 }
 
-/// Each node with an Icecast copied every mount of the cluster. Now it copies its share, and what is heard there: by whoever came
-/// first, for whom it is fetched, and by those who came later, whom it is fed to.
+/// A node replicates only its share of the mounts, plus those that have listeners on it. For the first listener,
+/// Icecast
+/// fetches the mount from the node. For later listeners, the node feeds it to Icecast.
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
 fn a_mount_that_a_node_does_not_copy_is_found_by_its_icecast_and_kept_while_somebody_hears_it() {
-    // Not `up_with`: the fourth learns, and does not vote.
+    // `up_with` would wait for four voters, but the fourth node stays a learner.
     let mut cluster = Cluster::idle(4, &["--icecast", "auto"]);
     cluster.found();
     (2..=4).for_each(|n| cluster.join(n));
@@ -62,11 +63,11 @@ fn a_mount_that_a_node_does_not_copy_is_found_by_its_icecast_and_kept_while_some
     let first = Recording::at(&cluster.testbed, "first.ogg", &url);
     first.wait_more(40_000, Duration::from_secs(20));
     wait_until("it is copied there", Duration::from_secs(10), || copies()?.contains(&away).then_some(()));
-    // By now it is fed.
+    // By now the node feeds the mount to Icecast.
     let second = Recording::at(&cluster.testbed, "second.ogg", &url);
     second.wait_more(40_000, Duration::from_secs(20));
     assert_eq!(decoder_complaints(&first.finish(Encoding::Vorbis)), "", "who came first");
-    // Some 20 s: longer than a log is copied that nobody wants.
+    // About 20 s, which is longer than a node keeps replicating an unused mount.
     second.wait_more(200_000, Duration::from_secs(90));
     assert!(copies().is_some_and(|copies| copies.contains(&away)));
     assert_eq!(decoder_complaints(&second.finish(Encoding::Vorbis)), "", "who came later");
@@ -89,3 +90,5 @@ fn answers(cluster: &Cluster, url: &str) {
         (String::from_utf8_lossy(&got.stdout) == "200").then_some(())
     });
 }
+
+//~ every_nodes_icecast_plays_the_mount_and_comes_back_after_a_crash>local_icecast_plays_the_mount_and_restarts_after_a_crash a_mount_that_a_node_does_not_copy_is_found_by_its_icecast_and_kept_while_somebody_hears_it>icecast_listener_starts_replication_and_keeps_it_running

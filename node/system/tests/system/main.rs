@@ -1,4 +1,4 @@
-//! The main job on real input: real encoders, real players, real deaths. Run as root by `scripts/test`.
+//! System tests with real encoders, players and node failures. `scripts/test` runs them as root.
 
 mod chaos;
 mod clients;

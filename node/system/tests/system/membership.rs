@@ -1,4 +1,4 @@
-//! Nodes come and go, by an administrator's word or by force, while clients write and listeners listen.
+//! Planned and forced membership changes, while clients write and listeners are connected.
 
 use std::{
     collections::BTreeSet,
@@ -14,12 +14,12 @@ use autoradio_system::{
 use crate::cluster::leader;
 
 const NODES: [Host; 3] = [Host::Node(1), Host::Node(2), Host::Node(3)];
-/// Without writes when a node stops as it should.
+/// The goal for the write outage when a node shuts down cleanly.
 const HANDED_OVER_MAX: Duration = Duration::from_millis(300);
-/// Without writes when a leader dies.
+/// The goal for the write outage when a leader dies.
 const ELECTED_MAX: Duration = Duration::from_secs(2);
 
-/// How many folders in a node's data folder have names that begin so.
+/// Counts the entries of a data folder whose names start with `name`.
 fn kept_aside(data: &Path, name: &str) -> usize {
     let entries = std::fs::read_dir(data).expect("the data folder can be read");
     entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(name)).count()
@@ -31,7 +31,8 @@ fn healthy(cluster: &Cluster, n: usize) {
     });
 }
 
-/// Restarts a node as `systemctl restart` does, and waits until all see that all is well; the longest time without writes.
+/// Restarts a node as `systemctl restart` does, and waits until all nodes are healthy. Returns the longest write
+/// outage.
 fn restart_cleanly(cluster: &mut Cluster, n: usize, writer: &Writer) -> Duration {
     let (since, led) = (SystemTime::now(), leader(cluster, n) == Some(n));
     let begun = Instant::now();
@@ -73,7 +74,7 @@ fn a_rolling_restart_is_heard_by_no_client_of_another_node() {
     all_there(&cluster, 1, &writer.finish());
 }
 
-/// Everything that was acknowledged can be read at node `n`.
+/// Asserts that node `n` has every acknowledged key.
 fn all_there(cluster: &Cluster, n: usize, acknowledged: &BTreeSet<String>) {
     let (code, out, err) = cluster.etcdctl(n, &["get", "steady/", "--prefix", "--keys-only"]);
     assert_eq!(code, 0, "{err}");
@@ -92,7 +93,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     let since = SystemTime::now();
     cluster.kill(3);
     wait_until("its silence is noticed", TIMEOUT, || (cluster.member(2, "host3")["state"] == "silent").then_some(()));
-    // A node that lives is not given up while one is dead: the numbers say why.
+    // Removing a live node is refused while another is dead, and the error gives the voter counts.
     for n in [1, 2] {
         let (code, _, said) = cluster.radioctl(n, &["node", "remove", &format!("host{}", 3 - n), "--yes"]);
         assert!(code == 1 && said.contains("1 of the 2 voters left would answer, and 2 are needed"), "{code} {said}");
@@ -103,7 +104,7 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     let said = cluster.radioctl_well(2, &["node", "remove", "host3", "--yes"]);
     assert!(said.contains("Removed host3; 2 voters are left"), "{said}");
 
-    // It comes back, and is told.
+    // The removed node restarts and learns of its removal.
     cluster.restart(3);
     cluster.wait_log(3, "was removed from cluster");
     let said = cluster.log(3);
@@ -164,7 +165,7 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
     assert_eq!(leader(&cluster, 1), Some(1), "who is left has all that was acknowledged");
     let mount = cluster.create_mount(2, "/live.mp3");
     let old = cluster.status(1)["cluster_id"].as_str().expect("an id").to_owned();
-    // A majority lives: nothing to recover.
+    // Recovery is refused while a majority is alive.
     let (code, _, said) = cluster.radioctl(1, &["raft", "recover", "--confirm", &old]);
     assert!(code == 1 && said.contains("nothing to recover"), "{code} {said}");
     cluster.kill(2);
@@ -184,7 +185,8 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
     all_there(&cluster, 1, &acknowledged);
     assert_eq!(cluster.json(1, &["show-mount", "/live.mp3"]).pointer("/mount/name"), Some(&mount.mount.into()));
 
-    // One of the others is let in as the documents say; one that comes back as it was is of no cluster that lives.
+    // Node 2 rejoins as the manual describes. Node 3 restarts with its old data, and stays in the old cluster without a
+    // majority.
     let data = cluster.data_dir(2);
     std::fs::rename(&data, data.with_extension("lost")).expect("the folder can be moved");
     cluster.join(2);
@@ -201,7 +203,7 @@ fn what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged()
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
-    /// What the leader waits for, and what it may take beyond that to notice and to change the membership.
+    /// The least time that the leader waits, and the most that it may take to complete the replacement.
     const GRACE: (Duration, Duration) = (Duration::from_secs(55), Duration::from_secs(80));
     let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
     cluster.found();
@@ -215,12 +217,14 @@ fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     println!("a dead voter was replaced {took:?} after its death");
     assert!(took > GRACE.0, "a reboot is no death: {took:?}");
     assert_eq!(cluster.status(1)["voters"], 3);
-    // Who comes back learns: three vote already.
+    // The returning node becomes a learner, because there are already three voters.
     cluster.restart(3);
     wait_until("host3 learns", TIMEOUT, || {
         (cluster.member(1, "host3")["state"] == "ok" && role(&cluster, "host3") == "learner").then_some(())
     });
-    // The new voter counts: without it and another there is no majority, with it there is.
+    // With node 2 dead, a majority needs the new voter.
     cluster.kill(2);
     wait_until("writes with the new voter", TIMEOUT, || (cluster.etcdctl(4, &["put", "k", "v"]).0 == 0).then_some(()));
 }
+
+//~ said>message kept_aside>count_entries all_there>assert_has_keys a_rolling_restart_is_heard_by_no_client_of_another_node>rolling_restart_does_not_affect_clients_of_other_nodes a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id>dead_node_is_removed_and_rejoins_with_a_new_id what_is_left_of_a_lost_majority_is_recovered_with_all_that_was_acknowledged>recovery_from_a_lost_majority_keeps_acknowledged_writes the_leader_leaves_and_its_sources_listeners_and_writers_go_on>sources_listeners_and_writers_continue_when_the_leader_leaves

@@ -10,18 +10,19 @@ use autoradio_system::{Cluster, Host, TIMEOUT, Writer, record_time, wait_until};
 
 /// From a moved node's start until the others reach it.
 const FOUND_MAX: Duration = Duration::from_secs(3);
-/// Without writes while a follower moves.
+/// The goal for the write outage while a follower moves.
 const UNTOUCHED_MAX: Duration = Duration::from_secs(1);
-/// Without writes while two with one id run: the one that is not reached may stand for election.
+/// The goal for the write outage while two nodes have the same id. The one that gets no heartbeats may start an
+/// election.
 const DISTURBED_MAX: Duration = Duration::from_secs(4);
 
-/// As an administrator does it who has stopped the node.
+/// Copies the data folder of a stopped node, as an administrator would.
 fn copy(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("--archive").arg(from.join(".")).arg(to).status().expect("cp runs");
     assert!(status.success(), "{} is copied to {}", from.display(), to.display());
 }
 
-/// Where the others reach the node with this id, and its state.
+/// The peer URL and the state of the node with this id.
 fn reached_at(cluster: &Cluster, id: &str) -> Option<(String, String)> {
     let status = cluster.status(1);
     let node = status["nodes"].as_array()?.iter().find(|node| node["id"] == id)?;
@@ -39,7 +40,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     let writer = Writer::start(&cluster.testbed, &[Host::Node(1), Host::Node(2)]);
     let since = SystemTime::now();
 
-    // Its disk is put into another machine.
+    // Move the disk to another machine.
     assert_eq!(cluster.terminate(3), 0);
     copy(&cluster.data_dir(3), &cluster.data_dir(4));
     cluster.restart(4);
@@ -52,7 +53,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     writer.wait_more(20);
     record_time("writes pause while a follower moves", writer.longest_gap(since), UNTOUCHED_MAX);
 
-    // And somebody starts the machine it came from: two with one id.
+    // Start the old machine too, so that two nodes have the same id.
     cluster.restart(3);
     for n in [3, 4] {
         assert_ne!(cluster.wait_exit(n), 0, "host{n} stops: {}", cluster.log(n));
@@ -64,7 +65,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     writer.wait_more(20);
     record_time("writes pause while two nodes have one id", writer.longest_gap(since), DISTURBED_MAX);
 
-    // The way out, as told.
+    // Recover as the log message instructs.
     wait_until("its silence is noticed", TIMEOUT, || (reached_at(&cluster, &id)?.1 == "silent").then_some(()));
     let _ = cluster.radioctl_well(1, &["node", "remove", &id, "--yes"]);
     for n in [3, 4] {

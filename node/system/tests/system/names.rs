@@ -1,4 +1,4 @@
-//! DNS as dig sees it.
+//! Queries the nodes' DNS servers with dig.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
     let everyone = vec!["10.77.0.1".to_owned(), "10.77.0.2".into(), "10.77.0.3".into()];
     for n in 1..=3 {
         let server = format!("@10.77.0.{n}");
-        // A node that has just started learns within a second who else is fit.
+        // A node that has just started needs up to a second to learn which nodes are healthy.
         for transport in ["+notcp", "+tcp"] {
             wait_until("all three in the apex", Duration::from_secs(5), || {
                 let apex = dig(&cluster, &[&server, "+short", transport, "radio.test", "A"]);
@@ -52,7 +52,7 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
     wait_until("a node that is only run serves the cluster's domain", Duration::from_secs(30), || {
         (addresses(dig(&cluster, &["@10.77.0.2", "+short", "radio.test", "A"])) == everyone).then_some(())
     });
-    // Who leads wrote up to ten lines a second meanwhile, in the consensus library's words.
+    // Regression check: the leader used to log up to ten openraft lines per second while a node was down.
     cluster.wait_log(1, "host2 is back, after ");
     let log = cluster.log(1);
     let since: Vec<_> = log.lines().skip_while(|line| !line.contains(went)).collect();
@@ -64,3 +64,5 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
     let (_, took) = wait_until("the silent node leaves the apex", Duration::from_secs(10), has_left);
     println!("a node that lost its power left DNS after {took:?}");
 }
+
+//~ dig_gets_the_fit_nodes_and_no_dead_one>dig_returns_healthy_nodes_and_no_dead_one

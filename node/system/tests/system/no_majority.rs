@@ -60,7 +60,7 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
         let (_, after) = wait_until("the sender moves", LIMIT, || (continued(&cluster) > before).then_some(()));
         took.entry(if leads { "the leader" } else { "the follower" }).or_default().push(after.as_millis());
         cluster.kill(dead);
-        // The encoder's loop has found its node dead. Its first attempt at the other one must succeed.
+        // Restart the encoder as its reconnect loop would. Its first attempt at the other node must succeed.
         ffmpeg.end();
         ffmpeg = Tone::start(&cluster.testbed, encoding, &plain, Host::Node(survivor), 400);
         wait_origin(&cluster, survivor, "/plain", survivor);

@@ -1,4 +1,4 @@
-//! An administrator's day with radioctl, and what is shipped for Prometheus.
+//! Routine administration with radioctl, and the shipped Prometheus configuration.
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A file in the testbed's folder; its path.
+/// Writes a file in the testbed's folder, and returns its path.
 fn file(cluster: &Cluster, name: &str, text: &str) -> String {
     let path = cluster.testbed.folder("files").join(name);
     fs::write(&path, text).expect("it is written");
@@ -54,7 +54,7 @@ fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() 
     let _events = cluster.testbed.spawn(Host::Node(1), "events", &[&radioctl, "--socket", &socket, "events"]);
     let told = |text: &str| wait_until(text, LIMIT, || cluster.testbed.log("events").contains(text).then_some(()));
     told("host2: following");
-    // What is on air before a node has reported that it is ready is no news to it.
+    // A node announces no event for a source that was on air before the node reported ready.
     wait_until("both have reported twice", LIMIT, || {
         ["host1", "host2"].iter().all(|name| cluster.member(1, name)["uptime_s"].as_u64() >= Some(2)).then_some(())
     });
@@ -74,7 +74,7 @@ fn an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes() 
     told("listener-out  host2");
 }
 
-/// The zone above, without a delegation, by NSD on the client's host.
+/// Serves the parent zone, without a delegation, with NSD on the client host.
 fn parent_zone(cluster: &Cluster) -> Job {
     let zone = file(cluster, "zone", "$TTL 1\n@ SOA ns root 1 60 60 60 1\n@ NS ns\nns A 10.77.0.100\n");
     let none =
@@ -135,3 +135,5 @@ fn promtool_passes_the_alerts_and_the_dashboards_queries() {
         assert!(output.status.success(), "{line:?}: {output:?}");
     }
 }
+
+//~ LIMIT>TIMEOUT says>assert_radioctl told>wait_event look>find_fix an_icecasts_encoder_goes_on_with_its_password_and_events_tell_of_all_nodes>imported_password_works_and_events_cover_all_nodes the_records_that_doctor_prints_delegate_the_domain_and_a_firewall_is_found>doctor_prints_a_working_delegation_and_detects_a_firewall

@@ -11,7 +11,7 @@ use crate::programmes::{credentials, mount, wait_heard};
 const LIVE: u8 = b'A';
 const LOOP: u8 = b'L';
 const DJ: u8 = b'D';
-/// The promised 1.5 s.
+/// The documented tolerance of a listener's buffer.
 const BUFFER_TOLERANCE_S: f64 = 1.5;
 
 /// The run that is playing, once it has this tag and has lasted for `seconds`.

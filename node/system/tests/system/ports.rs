@@ -1,12 +1,12 @@
-//! Firewalls in front of one node's port for the others.
+//! Firewalls that block one node's peer port.
 
 use std::time::{Duration, SystemTime};
 
 use autoradio_system::{Cluster, Host, Writer, record_time, wait_until};
 use serde_json::Value;
 
-/// Closes port 2380 of a host to whoever calls it, as a firewall does that was told of the other ports only. What the host calls
-/// itself is answered.
+/// Blocks incoming connections to port 2380, like a firewall that only opens the public ports. Outgoing connections
+/// still work.
 fn close(cluster: &Cluster, n: usize) {
     nft(cluster, n, "add table inet shut");
     nft(cluster, n, "add chain inet shut in { type filter hook input priority 0 ; }");
@@ -34,8 +34,8 @@ fn problems(cluster: &Cluster, n: usize) -> String {
     problems.collect::<Vec<_>>().join("\n")
 }
 
-/// One closed port took the station off the air: the node behind it led on, or was elected, and nobody could change anything until
-/// somebody mended the firewall.
+/// Regression test: a node behind a closed port stayed or became the leader, and the cluster rejected all changes until
+/// the firewall was fixed.
 #[test]
 #[ignore = "needs root, network namespaces and nft"]
 fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
@@ -64,7 +64,7 @@ fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
         let problems = problems(&cluster, n);
         assert!(!problems.contains("Start autoradio-node"), "host{n}: {problems}");
     }
-    // Who names the port may have heard of it from one of them so far.
+    // The problem is already shown when only one of the two nodes has reported it.
     wait_until("both others say that they do not reach it", Duration::from_secs(20), || {
         let member = cluster.member(others[0], &format!("host{shut}"));
         (member["unreached_by"].as_array().map(Vec::len) == Some(2)).then_some(())
@@ -81,7 +81,7 @@ fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
     assert!(keys.len() > 250);
 }
 
-/// Two nodes that do not reach each other, while a third reaches both: the cluster works, and says what is between them.
+/// One node cannot reach another, while the third reaches both. The cluster keeps working and reports the blocked link.
 #[test]
 #[ignore = "needs root, network namespaces and nft"]
 fn what_is_closed_to_one_node_only_is_said_as_such() {
@@ -99,3 +99,5 @@ fn what_is_closed_to_one_node_only_is_said_as_such() {
     }
     assert_eq!(cluster.status(2)["quorum"], true);
 }
+
+//~ a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port>leader_behind_a_closed_port_hands_over_and_all_nodes_report_it what_is_closed_to_one_node_only_is_said_as_such>port_closed_to_one_node_is_reported

@@ -1,4 +1,5 @@
-//! Who is heard on a mount: its source, a dj, a fallback. Listeners stay where they are, and hear one stream.
+//! Switches a mount between its source, a DJ and a fallback. Listeners stay connected and receive one continuous
+//! stream.
 
 use std::time::Duration;
 
@@ -8,15 +9,16 @@ use autoradio_system::{
 };
 use serde_json::Value;
 
-/// How often the source goes and comes back; `AUTORADIO_FALLBACK_TIMES` says otherwise.
+/// How often the source disconnects and returns, unless `AUTORADIO_FALLBACK_TIMES` is set.
 const TIMES: usize = 2;
-/// `--fallback-after` and half a second.
+/// `--fallback-after` plus half a second.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
 /// From the deletion of a DJ until their source is disconnected.
 const CUT_OFF_MAX: Duration = Duration::from_secs(2);
-/// Three seconds of a tone in Vorbis, which takes a third of its bit rate for that, and half of what any other codec does.
+/// Three seconds of a tone in Vorbis. A pure tone needs a third of the nominal bit rate, and half as much as in any
+/// other codec.
 const VORBIS_BYTES: u64 = 11_000;
-/// The programmes.
+/// The tone of each programme, in Hz.
 const LIVE: u32 = 400;
 const LOOP: u32 = 800;
 const DJ: u32 = 1_200;
@@ -31,7 +33,7 @@ pub(super) fn credentials(mount: &str, username: &str, password: &Value) -> Cred
     Credentials { mount: mount.into(), username: username.into(), password }
 }
 
-/// Waits until node 3 says that the mount is heard, by a source or by this fallback.
+/// Waits until node 3 reports the mount as on air with this fallback, or with a source if `fallback` is `None`.
 pub(super) fn wait_heard(cluster: &Cluster, mount: &str, fallback: Option<&str>) {
     wait_until(&format!("{mount} with {fallback:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
@@ -94,7 +96,7 @@ fn a_fallback_comes_and_goes_and_nobody_leaves() {
         record_time(&format!("{encoding:?}: silence before a fallback"), silent, SILENCE_MAX);
         let mut order: Vec<_> = heard.iter().map(|(hz, _)| *hz).filter(|hz| *hz > 0).collect();
         if order.first() == Some(&LOOP) {
-            // The fallback was heard before the source was there, and the listener's burst goes back to it.
+            // The listener's burst includes the fallback that played before the source connected.
             order.remove(0);
         }
         let expected: Vec<_> = (0..times).flat_map(|_| [LIVE, LOOP]).chain([LIVE]).collect();
@@ -113,7 +115,7 @@ fn a_fallback_outlives_the_node_that_gives_it() {
     listener.wait_more(30_000, TIMEOUT);
     source.end();
     wait_heard(&cluster, &live.mount, Some("silence"));
-    // Where node 3 gives it, another takes it over when that is told to go; else its node dies.
+    // Kill the node that plays the fallback, unless it is the listener's own node.
     let origin = cluster.origin(3, &live.mount).expect("it is heard");
     if origin != "host3" {
         cluster.kill(if origin == "host1" { 1 } else { 2 });
@@ -162,7 +164,7 @@ fn a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more() {
     assert_eq!(order, [LIVE, DJ, LIVE, DJ, LIVE]);
 }
 
-/// Waits until node 3 says something of a mount.
+/// Waits until `show-mount` on node 3 has this value in a field.
 fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: Option<&str>) {
     wait_until(&format!("{mount} with {field} {value:?}"), TIMEOUT, || {
         let shown = &cluster.json(3, &["show-mount", mount])["mount"];
@@ -170,7 +172,7 @@ fn wait_shown(cluster: &Cluster, mount: &str, field: &str, value: Option<&str>) 
     });
 }
 
-/// Gives the cluster two seconds of a tone, in a format that no mount has.
+/// Uploads two seconds of a tone, in a format that no mount uses.
 fn put_file(cluster: &Cluster, name: &str, hz: u32) {
     let path = cluster.testbed.folder("files").join(name).display().to_string();
     let tone = format!("sine=frequency={hz}:r=96000:d=2");
@@ -200,7 +202,7 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
     assert!(cluster.radioctl(1, &["edit-mount", "/live.mp3", "--fallback", "file:three"]).2.contains("no file three"));
     cluster.kill(1);
     sources.iter().for_each(|(.., path)| wait_shown(&cluster, path, "fallback", Some("file:one.wav")));
-    // Eight seconds of the first, which is MP3.
+    // Eight seconds of the first listener's stream, which is MP3.
     listeners[0].1.wait_more(128_000, TIMEOUT);
     for (encoding, mut listener) in listeners {
         assert!(listener.connected(), "{encoding:?}");
@@ -267,3 +269,5 @@ fn an_operator_gives_the_mount_to_who_comes_and_to_who_waits() {
     let order: Vec<_> = tones(listener, Encoding::Mp3).into_iter().map(|(hz, _)| hz).filter(|hz| *hz > 0).collect();
     assert_eq!(order, [LIVE, DJ, LIVE, DJ]);
 }
+
+//~ wait_heard>wait_playing _said>_output a_fallback_outlives_the_node_that_gives_it>fallback_survives_the_death_of_its_node a_dj_takes_over_and_gives_back_and_is_cut_off_when_he_may_send_no_more>dj_takes_over_hands_back_and_is_disconnected_when_deleted dead_air_is_reported_and_gives_way_to_the_fallback_until_there_is_sound>dead_air_is_reported_and_replaced_by_the_fallback an_operator_gives_the_mount_to_who_comes_and_to_who_waits>operator_hands_the_mount_to_a_new_or_waiting_source

@@ -1,4 +1,4 @@
-//! README's two paths, exactly as they are printed there.
+//! Runs the README's demo and the getting-started commands exactly as they are printed.
 
 use std::{
     fs,
@@ -9,10 +9,10 @@ use std::{
 
 use autoradio_system::{Host, Job, Testbed, program, wait_until};
 
-/// For a cluster to be whole and heard, on a machine that does much else.
+/// Long enough for a cluster to form and play on a busy machine.
 const LIMIT: Duration = Duration::from_secs(90);
 
-/// What the code blocks of README.md have.
+/// The code blocks of the README and the getting-started page.
 fn blocks() -> Vec<String> {
     let read = |page| fs::read_to_string(root().join(page)).expect("the page exists");
     let text = read("README.md") + &read("docs/getting-started.md");
@@ -23,7 +23,7 @@ fn blocks() -> Vec<String> {
         .collect()
 }
 
-/// The one that has `word`.
+/// The first code block that contains `word`.
 fn block(word: &str) -> String {
     let found: Vec<_> = blocks().into_iter().filter(|block| block.contains(word)).collect();
     found.first().cloned().unwrap_or_else(|| panic!("no code block contains {word:?}"))
@@ -37,14 +37,14 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// Machines with nothing on them but the two programs: each has a name, an `/etc/default`, a `/run` and a `/var/lib` of its own.
+/// Fresh machines with only the two programs. Each has its own host name, `/etc/default`, `/run` and `/var/lib`.
 struct Machines {
     testbed: Testbed,
     daemons: Vec<Job>,
 }
 
 impl Machines {
-    /// Words that run a line on host `n` as it was typed there, after `before`.
+    /// The command that runs `line` in a shell on host `n`, prefixed by `before`.
     fn words(&self, n: usize, before: &str, line: &str) -> Vec<String> {
         let own = self.testbed.folder(&format!("host{n}")).display().to_string();
         let programs = program("autoradio-node").parent().expect("it is in a folder").display().to_string();
@@ -56,7 +56,7 @@ impl Machines {
         ["unshare", "--uts", "bash", "-c", &script].map(str::to_owned).to_vec()
     }
 
-    /// Types a line that ends.
+    /// Runs a command to completion, and returns its output.
     fn type_in(&self, n: usize, line: &str) -> String {
         let words = self.words(n, "", line);
         let output = self.testbed.exec(Host::Node(n), &words.iter().map(String::as_str).collect::<Vec<_>>());
@@ -64,7 +64,7 @@ impl Machines {
         text(&output)
     }
 
-    /// Types a line that stays, where `answer` is typed when it asks; waits until it has said `said`.
+    /// Starts a daemon with `answer` on its standard input, and waits until it prints `expected`.
     fn leave(&mut self, n: usize, line: &str, answer: &str, said: &str) {
         let before = if answer.is_empty() { String::new() } else { format!("echo {answer} | ") };
         let (words, log) = (self.words(n, &before, line), format!("host{n}.log"));
@@ -73,7 +73,7 @@ impl Machines {
         wait_until(&format!("{said:?} on host{n}"), LIMIT, || self.testbed.log(&log).contains(said).then_some(()));
     }
 
-    /// Types `radioctl status` until it ends well.
+    /// Repeats `radioctl status` until it succeeds.
     fn wait_healthy(&self, n: usize) -> String {
         let words = self.words(n, "", "radioctl status");
         let healthy = || {
@@ -83,12 +83,12 @@ impl Machines {
         wait_until("the cluster is healthy", LIMIT, healthy).0
     }
 
-    /// What the player in README hears, until it has heard some seconds.
+    /// Runs the documented player until it has played a few seconds.
     fn listen(&self, round: usize) {
         let line = block("mpv http://");
         let home = self.testbed.folder(&format!("mpv{round}"));
         let heard = home.join("heard.wav");
-        // What is played goes into a file, since there are no loudspeakers.
+        // Play into a file, because there is no audio device.
         fs::write(home.join("mpv.conf"), format!("ao=pcm\nao-pcm-file={}\n", heard.display()))
             .expect("a file is written");
         let script = format!("export MPV_HOME={}; while sleep 1; do {}; done", home.display(), line.trim());
@@ -98,7 +98,7 @@ impl Machines {
         wait_until("the player hears it", LIMIT, || (size() > 3 * 4 * 44_100).then_some(()));
     }
 
-    /// Waits until every node names all three for the domain.
+    /// Waits until every node resolves the domain to all three nodes.
     fn look_up(&self) {
         for n in 1..=3 {
             let server = format!("@host{n}");
@@ -141,7 +141,7 @@ fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_
     machines.listen(1);
     machines.look_up();
 
-    // The power fails everywhere, and comes back: nothing is typed but `run`.
+    // Simulate a power failure of all machines. Afterwards a plain `run` must be enough.
     (1..=3).for_each(|n| drop(machines.testbed.script(&["kill", &n.to_string()])));
     machines.daemons.clear();
     for n in 1..=3 {
@@ -160,13 +160,13 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     let line =
         block("scripts/demo").lines().next().expect("a line").split('#').next().expect("a command").trim().to_owned();
     assert_eq!(line, "scripts/demo");
-    // The compiler has done its work: what it would make is there.
+    // Replace the toolchain by stubs, and point the script at the binaries that are already built.
     let folder = testbed.folder("compiler");
     let built = program("autoradio-node").parent().expect("it is in a folder").to_owned();
     std::os::unix::fs::symlink(built, folder.join("debug")).expect("a link is made");
     fake(&folder, "cargo", "exit 0");
     fake(&folder, "rustc", "echo rustc 1.999.0");
-    // On a terminal, where somebody presses all there is; the last d asks for a change where two of three are dead.
+    // Press every key on a terminal. The last `d` requests a change while two of three nodes are dead.
     let keys = "sleep 8; for key in d k r k k d; do printf $key; sleep 5; done; printf q";
     let script = format!(
         "cd {}; export TERM=xterm CARGO_TARGET_DIR={1} PATH={1}:$PATH; ({keys}) | timeout 100 script -qec {line} /dev/null",
@@ -176,14 +176,14 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     let said = text(&testbed.exec(Host::Node(1), &["bash", "-c", &script]));
     let sum = said.lines().rev().find(|line| line.contains("times a node died")).unwrap_or_else(|| panic!("{said}"));
     println!("{sum}");
-    // What brings the terminal back to itself stands before it.
+    // The line starts with escape sequences that restore the terminal.
     assert!(sum.contains("3 times a node died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
     // 38 seconds were played, and every node has died in turn.
     let heard = sum.split("of ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);
-    // One that begins at the same time would have some of the ports, and neither all.
+    // Wait first. Two demos that start at the same time would each get only some of the ports.
     wait_until("the first demo's last node is there", LIMIT, || {
         let asked = testbed.exec(Host::Node(1), &["curl", "-sf", "http://127.0.0.1:8720/healthz"]);
         asked.status.success().then_some(())
@@ -208,7 +208,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     drop(first);
 }
 
-/// Debian's cargo failed after minutes, by words about the format of a file.
+/// Regression test: Debian's old cargo failed after minutes with an error about a file format.
 #[test]
 fn a_compiler_that_is_too_old_is_named_with_what_to_install_before_anything_is_built() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -225,10 +225,12 @@ fn a_compiler_that_is_too_old_is_named_with_what_to_install_before_anything_is_b
     }
 }
 
-/// A program that does only what is said here.
+/// Creates a stub program that runs the shell code `does`.
 fn fake(folder: &Path, name: &str, does: &str) {
     use std::os::unix::fs::PermissionsExt;
     let path = folder.join(name);
     fs::write(&path, format!("#!/bin/sh\n{does}\n")).expect("a file is written");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it may be run");
 }
+
+//~ LIMIT>TIMEOUT leave>start_daemon type_in>run_line said#0>expected what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_it_back>documented_commands_start_a_station_that_survives_a_full_reboot a_compiler_that_is_too_old_is_named_with_what_to_install_before_anything_is_built>old_compiler_is_reported_before_the_build

@@ -1,4 +1,5 @@
-//! Proxying off: sources and listeners at the nodes' Icecasts. `AUTORADIO_TEST_ICECAST=PROGRAM` tries another than the installed one.
+//! With proxying off, sources and listeners use the nodes' Icecasts. `AUTORADIO_TEST_ICECAST=PROGRAM` selects another
+//! Icecast binary.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ fn cluster(hosts: usize) -> Cluster {
     let icecast = std::env::var("AUTORADIO_TEST_ICECAST").unwrap_or_else(|_| "auto".into());
     let cluster =
         Cluster::up_with(hosts, &["--icecast", &icecast, "--enable-icecast-proxy=false", "--bwlimit", "10000"]);
-    // The client has no resolver that knows it.
+    // The client host cannot resolve the cluster's domain.
     let _said = cluster.radioctl_well(1, &["cluster", "unset", "domain"]);
     wait_until("all Icecasts run", PATIENCE, || {
         (1..=hosts).all(|n| cluster.member(1, &format!("host{n}"))["icecast"] == "running").then_some(())
@@ -18,7 +19,7 @@ fn cluster(hosts: usize) -> Cluster {
     cluster
 }
 
-/// Runs a line of the shell on the client; whether it went well, and what it wrote.
+/// Runs a shell command on the client host. Returns whether it succeeded, and its output.
 fn sh(cluster: &Cluster, line: &str) -> (bool, String) {
     let output = cluster.testbed.exec(Host::Client, &["timeout", "40", "sh", "-c", line]);
     (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
@@ -73,7 +74,7 @@ fn a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it() {
     let direct = Tone::of(&cluster.testbed, Encoding::Mp3, &live, "10.77.0.2:8000", "sine=frequency=800:r=48000");
     wait_shown(&cluster, "/live.mp3", "origin", "host2");
     listeners[1].wait_more(48_000, PATIENCE);
-    // Its line breaks without a word, and it is back at its first try.
+    // The source's connection stalls without closing. Its first reconnect must succeed.
     direct.stall();
     let mut direct = Tone::of(&cluster.testbed, Encoding::Mp3, &live, "10.77.0.2:8000", "sine=frequency=1200:r=48000");
     listeners[1].wait_more(48_000, PATIENCE);
@@ -132,8 +133,10 @@ fn icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint() {
     wait_answer(&cluster, &format!("-L 'http://host1{}'", last.mount), " 200 OK");
     let log = std::fs::read(cluster.data_dir(1).join("icecast/error.log")).expect("it has a log");
     let log = String::from_utf8_lossy(&log);
-    // That a node's name is no domain is true here.
+    // Ignore the warning that the host name is not a domain, which is true in this test.
     let is_complaint =
         |line: &&str| line.contains(" CONFIG/") && !line.contains("INFO") && !line.contains("<hostname>");
     assert_eq!(log.lines().filter(is_complaint).collect::<Vec<_>>(), [""; 0]);
 }
+
+//~ PATIENCE>TIMEOUT _said>_output dice>rng a_source_at_one_icecast_is_heard_at_the_others_whose_listeners_outlive_it>source_at_one_icecast_plays_at_all_and_listeners_survive_its_node libshout_has_two_ways_in_and_a_crowd_is_spread>libshout_connects_on_both_ports_and_listeners_are_balanced icecast_takes_a_configuration_of_any_names_and_titles_without_a_complaint>icecast_accepts_the_configuration_for_any_names_and_titles

@@ -1,4 +1,4 @@
-//! Secrets stay where they belong, and the admin socket lets in whom it should.
+//! Secrets do not leak, and only root and the admin group can open the admin socket.
 
 use std::{
     fs,
@@ -8,20 +8,20 @@ use std::{
 
 use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, TIMEOUT, own_etc, program, wait_until};
 
-/// The group `autoradio-admin` on the first host, which no other host has.
+/// The id of the group `autoradio-admin`, which exists only on the first host.
 const GROUP: u32 = 64_321;
-/// The password of a user that is made by etcdctl.
+/// The password of a user that etcdctl creates.
 const PASSWORD: &str = "correct-horse-battery";
 
-/// Two hosts; on the first there is the group `autoradio-admin`.
+/// Two hosts, of which only the first has the group `autoradio-admin`.
 fn cluster_with_a_group() -> Cluster {
-    // Whatever is worth a line is written.
+    // Log everything, so that a leak at any level is found.
     let mut cluster = Cluster::idle(2, &["--log-level", "trace"]);
     for (n, groups) in [(1, format!("autoradio-admin:x:{GROUP}:\n")), (2, String::new())] {
         let words = own_etc(&cluster.testbed.folder(&format!("etc{n}")), &groups);
         cluster.run_by(n, words);
     }
-    // The way to the sockets is open to all: only the sockets themselves keep people out.
+    // Open the parent folder to everyone, so that only the sockets' own permissions restrict access.
     let top = cluster.testbed.folder("run1").parent().expect("it has one above").to_owned();
     fs::set_permissions(top, fs::Permissions::from_mode(0o711)).expect("the testbed's folder is ours");
     cluster.found();
@@ -30,9 +30,9 @@ fn cluster_with_a_group() -> Cluster {
     cluster
 }
 
-/// `radioctl status` as a user who is nobody, with these groups; exit code and what was said.
+/// Runs `radioctl status` as the user `nobody` with these groups. Returns the exit code and the output.
 fn as_nobody(cluster: &Cluster, n: usize, groups: &str) -> (i32, String) {
-    // Where everybody may run it.
+    // Copy the program to a place where every user can run it.
     let radioctl = cluster.testbed.folder("bin").join("radioctl");
     if !radioctl.exists() {
         fs::copy(program("radioctl"), &radioctl).expect("a copy of radioctl");
@@ -50,7 +50,7 @@ fn only_root_and_the_group_open_the_socket(cluster: &Cluster) {
         assert!(code == 5 && said.contains("permission denied for the socket"), "host{n} {groups}: {code} {said}");
     }
     let (code, said) = as_nobody(cluster, 1, &member);
-    // Healthy or not yet: answered.
+    // The node responded, whether or not the cluster is healthy yet.
     assert!([0, 8].contains(&code) && said.contains("host1"), "a member of the group: {code} {said}");
     assert!(cluster.log(2).contains("there is no group autoradio-admin"), "the log says so");
 }
@@ -61,7 +61,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
-/// Whether anybody on the machine can read the file: by its own mode and those of the folders up to `top`.
+/// Whether the file is world-readable, given its own mode and those of the folders up to `top`.
 fn is_open_to_all(file: &Path, top: &Path) -> bool {
     let mode = |path: &Path| fs::metadata(path).map_or(0, |meta| meta.mode());
     let ways = file.ancestors().skip(1).take_while(|folder| folder.starts_with(top));
@@ -72,7 +72,7 @@ fn holds(bytes: &[u8], text: &str) -> bool {
     bytes.windows(text.len()).any(|window| window == text.as_bytes())
 }
 
-/// The command lines and environments of all processes on the nodes' hosts, with what they are.
+/// The `cmdline` and `environ` files of all processes on the nodes' hosts, as paths and contents.
 fn processes(cluster: &Cluster) -> Vec<(String, Vec<u8>)> {
     let network = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
     let hosts: Vec<_> = [1, 2].map(|n| network(&cluster.pid(n).to_string())).into_iter().flatten().collect();
@@ -105,7 +105,7 @@ fn nothing_leaks(cluster: &Cluster, secrets: &[(&str, String)]) {
             assert!(!holds(bytes, secret), "{what} in {path}");
         }
     }
-    // What is kept of passwords, and keys, is for the daemon's user alone.
+    // Password hashes and private keys must not be world-readable.
     for n in [1, 2] {
         let data = cluster.data_dir(n);
         let (mut hashes, mut keys) = (0, 0);
@@ -162,3 +162,5 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     }
     nothing_leaks(&cluster, &secrets);
 }
+
+//~ said>message holds>contains_text

@@ -1,4 +1,5 @@
-//! ffmpeg through `radioctl send`, while origins die: listeners of the other nodes, and of HLS, get every packet, once.
+//! Sends through `radioctl send` while origins die. Listeners on other nodes and HLS listeners get every packet exactly
+//! once.
 
 use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
@@ -8,17 +9,17 @@ use autoradio_system::{
 };
 use serde_json::Value;
 
-/// For anything, on a machine that does much else.
+/// Generous enough for any step on a busy machine.
 pub(super) const LIMIT: Duration = Duration::from_secs(40);
-/// More than a second of any of the streams: listeners are written once a second.
+/// More than a second of any of the streams, because a node writes to listeners once per second.
 pub(super) const HEARD_BYTES: u64 = 17_000;
-/// Of MP3.
+/// The data rate of the MP3 stream.
 const BYTES_PER_S: usize = 16_000;
-/// Makes packets that all differ.
+/// Generates noise, so that every packet is unique.
 pub(super) const NOISE: &str = "ffmpeg -v error -nostdin -f lavfi -i anoisesrc=c=pink:r=48000:a=0.3";
 pub(super) const LOG: &str = "send.log";
 
-/// `radioctl send` on the client, with these further words, in a shell line at the place of `SEND`. It knows one node.
+/// Runs the shell command `line` on the client host, with `SEND` replaced by a `radioctl send` that only knows host 1.
 pub(super) fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job {
     let secret = cluster.testbed.folder("studio").join(format!("{log}.password"));
     let password = cluster.create_mount(2, mount).password;
@@ -29,13 +30,13 @@ pub(super) fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job
     cluster.testbed.spawn(Host::Client, log, &["bash", "-c", &line])
 }
 
-/// The sender's last line.
+/// The sender's last status line.
 fn said(cluster: &Cluster, log: &str) -> Value {
     let log = cluster.testbed.log(log);
     log.lines().rev().find_map(|line| serde_json::from_str(line).ok()).unwrap_or_default()
 }
 
-/// The node that the sender is at.
+/// Waits until the sender is on air, and returns its node.
 pub(super) fn origin(cluster: &Cluster, log: &str) -> usize {
     let at = || {
         let said = Some(said(cluster, log)).filter(|said| said["state"] == "on_air" && said["problem"] == "")?;
@@ -53,7 +54,7 @@ pub(super) fn listen(cluster: &Cluster, name: &str, n: usize, mount: &str) -> Re
     wait_until("the node serves listeners", LIMIT, starts).0
 }
 
-/// How many packets the recordings have, and how many of those that the encoder made between them are lost and doubled.
+/// Compares the recordings with the encoder's output. Returns the numbers of received, lost and duplicated packets.
 pub(super) fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, usize) {
     let made = packets(made);
     let index: BTreeMap<&str, usize> = made.iter().enumerate().map(|(i, p)| (p.hash.as_str(), i)).collect();
@@ -73,8 +74,9 @@ pub(super) fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, u
     (all, lost, doubled)
 }
 
-/// `AUTORADIO_DEATHS` says how many: by turns `kill -9`, a loss of power, after which no packet says anything, and a node that
-/// is cut off from the others while the sender still reaches it.
+/// `AUTORADIO_DEATHS` sets the number of failures. They rotate between `kill -9`, a power cut that sends no reset, and
+/// a
+/// partition in which the sender still reaches the node.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn no_frame_is_lost_or_doubled_when_origins_die() {
@@ -108,7 +110,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + HEARD_BYTES).collect();
         cluster.testbed.script(&["heal", &dead.to_string()]);
         if death % 3 == 0 {
-            // The log takes seconds to come, as on a busy machine.
+            // Slow the link, so that the restarted node needs seconds to fetch the mount log, as on a busy machine.
             cluster.testbed.script(&["slow", &dead.to_string(), "1"]);
         }
         oldest_s = oldest_s.max(restart_and_hear_at_once(&mut cluster, dead, &made));
@@ -125,7 +127,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         println!("{how} of {whose}: on air at another node after {took:?} ms");
     }
     let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
-    // The very last may be cut short.
+    // The last packet may be incomplete.
     by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), LIMIT);
     let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.heard()]).collect();
     let (all, lost, doubled) = count(&made, &recordings);
@@ -182,7 +184,7 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
     assert_eq!((lost, repeated), (0, 0), "of {all} frames");
 }
 
-/// How many seconds old the sound is with which the first listener begins whom the node lets in.
+/// Restarts a node, and returns how many seconds behind the source its first listener starts.
 fn restart_and_hear_at_once(cluster: &mut Cluster, n: usize, made: &Path) -> usize {
     const BYTES: usize = 2_000;
     let first = made.with_file_name("first");
@@ -200,20 +202,20 @@ fn restart_and_hear_at_once(cluster: &mut Cluster, n: usize, made: &Path) -> usi
     })
 }
 
-/// What ffmpeg is told for each format, and the file's ending.
+/// The ffmpeg options and the file extension of each format.
 fn formats() -> Vec<(String, &'static str)> {
     let flac = [("-c:a flac -f flac".into(), "flac"), ("-c:a flac -page_duration 100000 -f ogg".into(), "oga")];
     Encoding::ALL.iter().map(|it| (it.ffmpeg().join(" "), it.ending())).chain(flac).collect()
 }
 
-/// Makes `made.ENDING` for each: all before any is sent, since a busy machine takes much longer for some than for others.
+/// Creates `made.ENDING` for every format before any is sent, because encoding times vary widely on a busy machine.
 fn make_each_format(studio: &Path, seconds: u32) {
     let outputs = formats().into_iter().map(|(encoding, ending)| format!("{encoding} pipe:1 >made.{ending}"));
     let encode = outputs.map(|output| format!("{NOISE} -t {seconds} -ac 2 {output} & ")).collect::<String>() + "wait";
     assert!(Command::new("bash").args(["-c", &encode]).current_dir(studio).status().is_ok_and(|it| it.success()));
 }
 
-/// What a node that never died would have made of a file: its headers, and its sound.
+/// The headers and the audio that a node without failures would produce from a file.
 fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
     let bytes = std::fs::read(made).expect("it was made").into();
     let Detected { content_type, mut parser, cuts } = Detector::new("").push(&bytes).expect("it is sound");
@@ -223,7 +225,8 @@ fn undisturbed(made: &Path) -> (Vec<u8>, Vec<u8>) {
     [headers, sound].map(|frames| frames.into_iter().flat_map(|frame| frame.data).collect()).into()
 }
 
-/// Each comes from an encoder that takes `radioctl send` for an Icecast: slowly at first, and the rest while the line is away.
+/// Each stream reaches `radioctl send` through its Icecast-compatible port: slowly at first, and the rest while the
+/// studio is offline.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died() {
@@ -266,7 +269,7 @@ fn every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_o
     }
 }
 
-/// The node has the sources, and is the first address of the name that the players have.
+/// The failing node has the sources, and is also the first address of the players' host name.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power() {
@@ -288,9 +291,11 @@ fn every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_pow
     cluster.testbed.script(&["unplug", "1"]);
     let had: Vec<_> = listeners.iter().map(|listener| listener.heard().len()).collect();
     for ((listener, (.., made)), had) in listeners.iter().zip(&streams).zip(had) {
-        // Beyond all that the dead node had.
+        // Continue well past the audio that the dead node had.
         let (heard, _) = wait_until("twice as much", LIMIT, || Some(listener.heard()).filter(|it| it.len() > 2 * had));
         let (_, lost, doubled) = count(made, &[heard]);
         assert_eq!((lost, doubled), (0, 0), "{}", made.display());
     }
 }
+
+//~ LIMIT>STEP_TIMEOUT HEARD_BYTES>PROGRESS_BYTES said#0>sender_status restart_and_hear_at_once>restart_and_measure_lag every_format_is_heard_byte_for_byte_after_the_studios_line_was_away_and_the_origin_died>every_format_is_lossless_after_a_studio_outage_and_origin_death every_packet_of_every_format_is_heard_once_by_hls_when_its_node_loses_its_power>hls_is_lossless_in_every_format_when_its_node_loses_power

@@ -1,11 +1,11 @@
-//! Moving out to a real etcd and in again, by etcd's own tools: every key at its revision.
+//! Migrates to a real etcd and back with etcd's snapshot tools. Every key keeps its revision.
 
 use std::time::Duration;
 
 use autoradio_system::{Cluster, Host, Job, wait_until};
 use serde_json::Value;
 
-/// Where a real etcd runs: beside the nodes.
+/// The address of the real etcd, on the client host.
 const ETCD: &str = "http://10.77.0.100:2379";
 
 struct Story {
@@ -13,7 +13,7 @@ struct Story {
 }
 
 impl Story {
-    /// Runs a program on the client's host, which must be content.
+    /// Runs a program on the client host. It must succeed.
     fn run(&self, command: &[&str]) -> String {
         let output = self.cluster.testbed.exec(Host::Client, &[&["env", "ETCDCTL_API=3"], command].concat());
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -25,13 +25,13 @@ impl Story {
         self.run(&[&["etcdctl", "--endpoints", endpoint], words].concat())
     }
 
-    /// Every pair of a range, with all its numbers.
+    /// The key-value pairs of a range, with their revisions and versions.
     fn pairs(&self, endpoint: &str, range: &[&str]) -> Value {
         let found = self.etcdctl(endpoint, &[&["get", "-w", "json"], range].concat());
         serde_json::from_str::<Value>(&found).expect("it answers JSON")["kvs"].clone()
     }
 
-    /// A real etcd that begins with a snapshot.
+    /// Starts a real etcd from a snapshot.
     fn restored(&self, file: &str) -> Job {
         let folder = self.cluster.testbed.folder("etcd");
         let folder = folder.join("data").display().to_string();
@@ -92,11 +92,11 @@ fn a_real_etcd_takes_our_snapshot_and_we_take_its() {
     }
     let before = pairs.iter().filter_map(|pair| pair["mod_revision"].as_i64()).max().expect("there are some");
     assert!(status["revision"].as_i64() >= Some(before), "{status}");
-    // History comes along, too.
+    // The history is restored too.
     let old = ["key1", "--rev", "150"];
     assert_eq!(story.pairs(ETCD, &old), story.pairs(&ours, &old));
 
-    // It goes on there, and comes back with what it had in the end.
+    // Write to the real etcd, then restore its snapshot into autoradio.
     story.etcdctl(ETCD, &["put", "there", "written"]);
     story.etcdctl(ETCD, &["del", "key1"]);
     let back = story.cluster.testbed.folder("snapshots").join("theirs.db").display().to_string();
@@ -113,3 +113,5 @@ fn a_real_etcd_takes_our_snapshot_and_we_take_its() {
     let (_, mounts, _) = story.cluster.radioctl(2, &["list-mounts"]);
     assert!(mounts.contains("/live.mp3"), "{mounts}");
 }
+
+//~ Story>Migration story>migration a_real_etcd_takes_our_snapshot_and_we_take_its>snapshots_are_compatible_with_etcd_in_both_directions

@@ -24,7 +24,7 @@ fn victim() {
     std::io::stdin().read_to_end(&mut Vec::new()).expect("its input can be read");
 }
 
-/// What tests that ran into their time limits had left once made all later ones run into theirs.
+/// Regression test: processes left by a test that timed out made all later tests time out.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn what_a_killed_test_has_started_ends_with_it() {
@@ -37,7 +37,7 @@ fn what_a_killed_test_has_started_ends_with_it() {
     let mut test = line.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut said = BufReader::new(test.stdout.take().unwrap()).lines().map_while(Result::ok);
     let job = said.find_map(|line| line.strip_prefix("job ").map(str::to_owned)).expect("it has started its job");
-    // A process that has ended has none, also while nobody has waited for it.
+    // An exited process has no `exe` link, even while it is a zombie.
     let runs = || Path::new(&format!("/proc/{job}/exe")).exists();
     let host = format!("/run/netns/autoradio-{}n0-switch", test.id());
     assert!(runs() && Path::new(&host).exists());

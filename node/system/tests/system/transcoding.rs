@@ -1,4 +1,4 @@
-//! Transcoding mounts: one liquidsoap in the whole cluster, whichever node dies.
+//! Exactly one liquidsoap in the cluster transcodes a mount, whichever node dies.
 
 use std::{
     fs,
@@ -12,12 +12,12 @@ use autoradio_system::{
 };
 
 const KILLS: usize = 20;
-/// From a node's death until another's transcoder is on air.
+/// The goal for the time from a node's death until another node's transcoder is on air.
 const MOVE_LIMIT: Duration = Duration::from_secs(5);
-/// How long it is counted after each dead node has come back.
+/// How long the transcoders are counted after each restart.
 const COUNTED: Duration = Duration::from_secs(4);
 
-/// The nodes whose liquidsoap runs now, one entry for each process: it lives in its node's folder.
+/// The node of each running liquidsoap, identified by the process's working directory.
 fn transcoders(cluster: &Cluster) -> Vec<usize> {
     let folders: Vec<PathBuf> = (1..=3).map(|n| cluster.data_dir(n).join("liquidsoap")).collect();
     let node_of = |process: &Path| {
@@ -77,3 +77,5 @@ fn one_node_transcodes_and_another_after_its_death() {
     let ((), took) = wait_until("it ends with its mount", TIMEOUT, || transcoders(&cluster).is_empty().then_some(()));
     record_time("the transcoder of a deleted mount ends", took, MOVE_LIMIT);
 }
+
+//~ MOVE_LIMIT>MOVE_GOAL

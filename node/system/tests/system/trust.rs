@@ -1,13 +1,13 @@
-//! Who is let in, and who is not: real processes, Debian's openssl, curl and etcdctl.
+//! Authentication of peers and clients, tested with real processes and Debian's openssl, curl and etcdctl.
 
 use std::time::{Duration, SystemTime};
 
 use autoradio_system::{Cluster, Host, OwnCa, TIMEOUT, Writer, own_etc, record_time, wait_until};
 
-/// Without writes while a cluster changes to TLS: nothing is restarted, no leader changes.
+/// The goal for the write outage during the change to TLS, which needs no restart and no election.
 const CHANGED_MAX: Duration = Duration::from_secs(1);
 
-/// Runs a program on the client host; exit code, and all that it said.
+/// Runs a program on the client host. Returns its exit code and all of its output.
 fn at_client(cluster: &Cluster, line: &[&str]) -> (i32, String) {
     let output = cluster.testbed.exec(Host::Client, line);
     let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
@@ -23,7 +23,7 @@ fn member_add(cluster: &Cluster, n: usize) -> Vec<String> {
     std::iter::once("env".to_owned()).chain(variables).collect()
 }
 
-/// Three nodes by etcd's own words, without TLS.
+/// Three nodes without TLS, set up with etcd's variables and `etcdctl member add`.
 fn plain_cluster() -> Cluster {
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     cluster.run_by(1, ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380"].map(str::to_owned).to_vec());
@@ -39,15 +39,15 @@ fn plain_cluster() -> Cluster {
     cluster
 }
 
-/// Whether the peers' port of node `n` talks to who speaks HTTP/2 without TLS.
+/// Whether node `n`'s peer port accepts HTTP/2 without TLS.
 fn talks_plain(cluster: &Cluster, n: usize) -> bool {
     let url = format!("http://{}:2380/", Host::Node(n).ip());
     let line = ["curl", "--silent", "--max-time", "3", "--http2-prior-knowledge", &url];
     at_client(cluster, &line).0 == 0
 }
 
-/// What a call of the peers' service at host1, in host2's name, is answered with over TLS, with the certificate and key
-/// in these files or without. Exit code of curl, and what came.
+/// Calls host1's peer service over TLS in host2's name, optionally with a certificate and key. Returns curl's exit code
+/// and output.
 fn call_peer(cluster: &Cluster, method: &str, pair: Option<(&str, &str)>) -> (i32, String) {
     let url = format!("https://{}:2380/autoradio.peer.v1.{method}", Host::Node(1).ip());
     let mut line = vec!["curl", "--silent", "--show-error", "--insecure", "--max-time", "3", "--http2", "--include"];
@@ -63,7 +63,8 @@ fn call_peer(cluster: &Cluster, method: &str, pair: Option<(&str, &str)>) -> (i3
     if let Some((cert, key)) = pair {
         line.extend(["--cert", cert, "--key", key]);
     }
-    // Without a message: who may not call is refused before one is read, and curl does not bear to be answered meanwhile.
+    // Send no body. The node rejects a caller before reading one, and curl fails on a response that arrives during the
+    // upload.
     line.extend(["--request", "POST", &url]);
     at_client(cluster, &line)
 }
@@ -80,7 +81,8 @@ fn pair_of(cluster: &Cluster, n: usize) -> (String, String) {
     (cert, key)
 }
 
-/// TLS 1.2 is no way in, nor is another CA's certificate, nor another node's; without one, nothing but joining is answered.
+/// The peer port rejects TLS 1.2, another CA's certificate and another node's certificate. Without a certificate, only
+/// joining is allowed.
 fn strangers_are_refused(cluster: &Cluster) {
     let peer = format!("{}:2380", Host::Node(1).ip());
     let (code, said) = at_client(cluster, &["timeout", "3", "openssl", "s_client", "-tls1_2", "-connect", &peer]);
@@ -88,7 +90,7 @@ fn strangers_are_refused(cluster: &Cluster) {
     let eve = OwnCa::make(&cluster.testbed.folder("eve"));
     eve.certify("eve", "DNS:host2");
     let (code, said) = call_peer(cluster, "Peer/Raft", Some((&eve.path("eve.pem"), &eve.path("eve.key"))));
-    // curl hears of it when it reads, when it writes, or in the handshake.
+    // curl may notice the rejection during the handshake, a write or a read.
     assert!([35, 55, 56].contains(&code) && !said.contains("grpc-status"), "another CA's: {code} {said}");
     let refused = |what: &str, said: &str| said.contains(what);
     let (code, said) = call_peer(cluster, "Peer/Raft", None);
@@ -123,7 +125,7 @@ fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_other
     record_time("writes pause during the change to TLS", writer.longest_gap(since), CHANGED_MAX);
 
     strangers_are_refused(&cluster);
-    // What stands in its environment may stay as it is: it comes back by TLS, and warns no more.
+    // The node restarts with TLS and without the warning, although its environment still has the plain URLs.
     assert_eq!(cluster.terminate(1), 0);
     cluster.restart(1);
     wait_until("host1 is back", TIMEOUT, || (cluster.status(1)["health"] == "healthy").then_some(()));
@@ -132,7 +134,7 @@ fn a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_other
     let _ = cluster.token_file(3, "after");
 }
 
-/// etcdctl on the client host over TLS, with a certificate of `ca` for `name` or without.
+/// Runs etcdctl over TLS on the client host, with the certificate for `name` if one is given.
 fn etcdctl_tls(cluster: &Cluster, ca: &OwnCa, name: Option<&str>, words: &[&str]) -> (i32, String) {
     let cacert = ca.path("ca.pem");
     let mut line = vec!["env", "ETCDCTL_API=3", "etcdctl", "--endpoints=https://10.77.0.1:2379", "--cacert", &cacert];
@@ -145,7 +147,7 @@ fn etcdctl_tls(cluster: &Cluster, ca: &OwnCa, name: Option<&str>, words: &[&str]
     at_client(cluster, &line)
 }
 
-/// The serial number of the certificate that the client port shows.
+/// The serial number of the client port's certificate.
 fn serial_shown(cluster: &Cluster) -> String {
     let script = "openssl s_client -connect 10.77.0.1:2379 </dev/null 2>/dev/null | openssl x509 -noout -serial";
     at_client(cluster, &["timeout", "5", "bash", "-c", script]).1
@@ -175,7 +177,7 @@ fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed()
     }
     let (code, said) = at_client(&cluster, &["curl", "--silent", "--max-time", "3", "http://10.77.0.1:2379/health"]);
     assert!(code == 0 && said.contains("an HTTP request to an HTTPS server"), "no plain client: {code} {said}");
-    // radioctl finds the same files by itself; where they are not, it has no certificate to show.
+    // radioctl finds the same files by default. On the client host they are missing, so it has no certificate.
     let program = autoradio_system::program("radioctl").display().to_string();
     let line = [program.as_str(), "--server", "host1", "status"];
     let (code, out, err) = cluster.exec(1, &line);
@@ -184,7 +186,7 @@ fn certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed()
     let (code, said) = at_client(&cluster, &[&line[..], &["--cacert", &cacert]].concat());
     assert!(code != 0, "radioctl without a certificate: {code} {said}");
 
-    // A renewed certificate is shown to who connects from then on, without a restart.
+    // New connections get a renewed certificate without a restart.
     let (before, pid) = (serial_shown(&cluster), cluster.pid(1));
     assert!(before.starts_with("serial="), "{before}");
     ca.certify("host1", REACHED_AT);
@@ -220,14 +222,14 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     let tokens = cluster.json(1, &["token", "list"]);
     assert_eq!(tokens.pointer("/tokens/0/state"), Some(&"used".into()), "{tokens}");
 
-    // One that was revoked, one whose time is over, and one in the command line.
+    // Try a revoked token, an expired token, and a token on the command line.
     let revoked = cluster.token_file(1, "revoked");
     let tokens = cluster.json(1, &["token", "list"]);
     let id = tokens.pointer("/tokens/1/id").and_then(serde_json::Value::as_str).expect("its number").to_owned();
     let _ = cluster.radioctl_well(1, &["token", "revoke", &id]);
     let short = cluster.testbed.folder("tokens").join("short");
     std::fs::write(&short, cluster.radioctl_well(1, &["token", "create", "--ttl", "1ms"])).expect("a token's file");
-    // The time of tokens is that of most voters' clocks: with each voter that comes it may be another by some milliseconds.
+    // Tokens expire by the clock of most voters, which can shift by a few milliseconds when a voter joins.
     std::thread::sleep(Duration::from_secs(1));
     for (file, words) in [(revoked, "the join token was revoked"), (short, "the join token expired")] {
         cluster.start(late, &["join", "host1", "--token-file", file.to_str().expect("a plain path")]);
@@ -241,3 +243,5 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     cluster.join(late);
     cluster.wait_voters(1, 3);
 }
+
+//~ said>message says>identity_headers talks_plain>accepts_plaintext a_plain_cluster_changes_to_tls_while_clients_write_and_then_refuses_all_others>plain_cluster_switches_to_tls_under_load_and_then_rejects_strangers certificates_of_ones_own_ca_in_etc_autoradio_are_demanded_shown_and_renewed>private_ca_certificates_are_required_served_and_reloaded a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended>token_admits_one_node_and_none_after_expiry_or_revocation

@@ -1,4 +1,4 @@
-//! What can be wrong.
+//! The kinds of fault, with their weights and durations.
 
 use std::{ops::Range, time::Duration};
 
@@ -11,21 +11,21 @@ use super::nemesis::HOSTS;
 pub(crate) enum Kind {
     /// `kill -9`.
     Killed,
-    /// `SIGSTOP`: a leader that goes on believes that it leads, under clients that hold locks.
+    /// `SIGSTOP`. A resumed leader still believes that it leads, while clients hold locks.
     Stopped,
-    /// The node and the others lose each other.
+    /// The node is partitioned from all others.
     CutOff,
-    /// One of the others does not hear it; it hears all.
+    /// The node's packets to one other node are dropped. It still receives everything.
     Unheard,
-    /// A firewall: nobody reaches its port 2380, and it reaches all.
+    /// A firewall blocks incoming connections to the node's port 2380.
     Closed,
-    /// Its disk hangs: every write waits.
+    /// The node's disk hangs, so every write blocks.
     Frozen,
-    /// More busy processes than processors.
+    /// More busy processes than CPUs.
     Busy,
     /// Links of 20 Mbit/s between nodes, under values of up to 1.4 MB.
     Slow,
-    /// A clock that is 80 days ahead for five seconds at a start.
+    /// The node restarts with its clock 80 days ahead for five seconds.
     Misled,
 }
 
@@ -42,7 +42,7 @@ impl Kind {
         Self::Misled,
     ];
 
-    /// As it is named in `AUTORADIO_CHAOS_FAULTS`.
+    /// The name used in `AUTORADIO_CHAOS_FAULTS`.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Killed => "kill",
@@ -57,7 +57,7 @@ impl Kind {
         }
     }
 
-    /// What it needs before the nodes start; why this machine cannot have it.
+    /// Prepares the fault before the nodes start. Fails if this machine does not support it.
     pub(crate) fn prepare(self, cluster: &mut Cluster) -> Result<(), String> {
         match self {
             Self::Frozen => (1..=HOSTS).try_for_each(|n| cluster.give_disk(n)),
@@ -68,17 +68,17 @@ impl Kind {
         }
     }
 
-    /// The host that suffers; 0 where all do.
+    /// The host whose clients are affected, or 0 for all hosts.
     pub(crate) fn host(self, victim: usize) -> usize {
         match self {
             Self::Busy | Self::Slow => 0,
-            // Who does not hear it cannot be answered by it: his clients go elsewhere.
+            // The next host gets no responses from the victim, so its clients have to move.
             Self::Unheard => next(victim),
             _ => victim,
         }
     }
 
-    /// How often it is made among many, of a hundred.
+    /// The fault's share of the overlapping faults, in percent.
     pub(crate) fn weight(self) -> u64 {
         match self {
             Self::Killed => 28,
@@ -89,7 +89,7 @@ impl Kind {
         }
     }
 
-    /// How long it lasts among many, in milliseconds.
+    /// The duration when faults overlap, in milliseconds.
     pub(crate) fn lasts_ms(self) -> Range<u64> {
         match self {
             Self::Killed => 100..2_500,
@@ -101,7 +101,7 @@ impl Kind {
         }
     }
 
-    /// How long it lasts alone: longer than anything waits for it.
+    /// The duration as a single fault: longer than the relevant timeouts.
     pub(crate) fn lasts_alone(self) -> Duration {
         Duration::from_secs(match self {
             Self::Killed => 3,
@@ -123,7 +123,7 @@ fn tried(cluster: &Cluster, arguments: &[&str]) -> Result<(), String> {
     tried
 }
 
-/// A fault that comes alone.
+/// A fault that is injected on its own.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fault {
     pub(crate) kind: Kind,
@@ -135,16 +135,18 @@ impl Fault {
         Self { kind, of_leader: true }
     }
 
-    /// All that can be wrong with a leader or with a follower, besides their deaths.
+    /// Every single fault of a leader or a follower, except kills.
     pub(crate) fn alone(kinds: &[Kind]) -> Vec<Self> {
         let all = kinds.iter().filter(|kind| **kind != Kind::Killed);
         let whose = |kind: Kind| match kind {
-            // These are nobody's.
+            // These affect all nodes, so one run is enough.
             Kind::Busy | Kind::Slow => vec![true],
-            // What a leader that ends costs is seen elsewhere.
+            // This fault restarts the node, and the leader kills already cover a leader's restart.
             Kind::Misled => vec![false],
             _ => vec![true, false],
         };
         all.flat_map(|kind| whose(*kind).into_iter().map(|of_leader| Self { kind: *kind, of_leader })).collect()
     }
 }
+
+//~ Unheard>OneWayCut Misled>WrongClock tried>check_supported

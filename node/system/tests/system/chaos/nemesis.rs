@@ -1,4 +1,4 @@
-//! Who makes the faults, and ends them.
+//! Starts and ends the faults.
 
 use std::{
     fs::File,
@@ -12,18 +12,18 @@ use super::faults::{Fault, Kind, next};
 use crate::cluster::leader;
 
 pub(crate) const HOSTS: usize = 3;
-/// How a note of a fault begins that came alone, and of the moment when all was well again.
+/// The prefix of a single fault's line in the fault log. `RECOVERED` marks the recovery.
 pub(crate) const ALONE: &str = "alone: ";
 const WELL: &str = "well: ";
-/// How soon all must be well after a single fault.
+/// How soon the cluster must recover from a single fault.
 const WELL_WITHIN: Duration = Duration::from_secs(30);
-/// What a slow link bears, in Mbit/s.
+/// The bandwidth of a slow link, in Mbit/s.
 const SLOW_MBIT: &str = "20";
-/// Values as large as etcd takes them, one after the other.
+/// A script that keeps writing values close to etcd's size limit.
 const LARGE_VALUES: &str = "for turn in {1..1000}; do head --bytes 1400000 /dev/zero | tr '\\0' x | \
     ETCDCTL_API=3 etcdctl --endpoints $1 put large/$((turn % 4)); sleep 1; done";
 
-/// What ends a fault.
+/// The action that ends a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Undo {
     Restart(usize),
@@ -35,14 +35,14 @@ enum Undo {
     Rest,
 }
 
-/// Makes faults by a seed.
+/// Injects faults as the seed dictates.
 pub(crate) struct Nemesis<'a> {
     cluster: &'a mut Cluster,
     random: u64,
     due: Vec<(Instant, Undo)>,
-    /// Programs that keep processors or links busy.
+    /// Programs that keep CPUs or links busy.
     busy: Vec<Job>,
-    /// Times of day, and what was done to whom, for who reports outages.
+    /// The fault log, which `chaos-load` reads to attribute outages.
     faults: File,
 }
 
@@ -67,7 +67,7 @@ impl<'a> Nemesis<'a> {
         faults
     }
 
-    /// Notes what happens to a host, or to all (0).
+    /// Appends a line to the fault log. Host 0 means all hosts.
     fn note(&mut self, host: usize, what: &str) {
         let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
         writeln!(self.faults, "{now_ms} {host} {what}").expect("the file of faults");
@@ -88,7 +88,7 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Ends what is over, or everything.
+    /// Ends the faults that are due, or all of them.
     fn undo_due(&mut self, all: bool) {
         let now = Instant::now();
         let (over, rest): (Vec<_>, Vec<_>) = self.due.drain(..).partition(|(at, _)| all || *at <= now);
@@ -106,13 +106,13 @@ impl<'a> Nemesis<'a> {
         self.undo_due(false);
     }
 
-    /// Whether a node is as it should be, as far as this one goes. Who writes to a frozen disk cannot even be killed.
+    /// Whether the node is not killed, paused or frozen. A node that writes to a frozen disk cannot even be killed.
     fn is_up(&self, n: usize) -> bool {
         let is_his = |undo: &Undo| matches!(undo, Undo::Restart(m) | Undo::Resume(m) | Undo::Thaw(m) if *m == n);
         !self.due.iter().any(|(_, undo)| is_his(undo))
     }
 
-    /// A node that is up: the leader as often as not.
+    /// Picks a running node, preferring the leader half of the time.
     fn victim(&mut self) -> Option<usize> {
         let up: Vec<_> = (1..=HOSTS).filter(|n| self.is_up(*n)).collect();
         let any = *up.get(self.below(HOSTS as u64) as usize % up.len().max(1))?;
@@ -120,7 +120,7 @@ impl<'a> Nemesis<'a> {
         Some(led_by.unwrap_or(any))
     }
 
-    /// Begins one more fault; those that were begun before go on.
+    /// Starts a random fault in addition to the active ones.
     pub(crate) fn begin_any(&mut self, kinds: &[Kind]) {
         let total = kinds.iter().map(|kind| kind.weight()).sum();
         let mut roll = self.below(total);
@@ -137,7 +137,7 @@ impl<'a> Nemesis<'a> {
         self.note(kind.host(victim), &what);
     }
 
-    /// Begins a fault that ends by itself; what it is.
+    /// Starts a fault and schedules its end. Returns a description.
     fn begin(&mut self, kind: Kind, victim: usize, lasts: Duration) -> String {
         let (n, other) = (victim.to_string(), next(victim));
         let (undo, what) = match kind {
@@ -188,7 +188,7 @@ impl<'a> Nemesis<'a> {
         what
     }
 
-    /// Makes one fault while all else is well, and waits until it is over and all is well again.
+    /// Injects one fault into a healthy cluster, and waits until it has ended and the cluster has recovered.
     pub(crate) fn alone(&mut self, fault: Fault) {
         let led_by = self.wait_well("before the next fault");
         let victim = if fault.of_leader { led_by } else { next(led_by) };
@@ -200,7 +200,7 @@ impl<'a> Nemesis<'a> {
         std::thread::sleep(lasts.saturating_sub(begun.elapsed()));
         self.end_all();
         if fault.kind == Kind::Misled {
-            // What it made while its clock was wrong is shown to the others by its next connections.
+            // Force new connections, which present any certificate that the node issued while its clock was wrong.
             self.cluster.kill(victim);
             self.cluster.restart(victim);
         }
@@ -208,7 +208,7 @@ impl<'a> Nemesis<'a> {
         self.note(0, &format!("{WELL}{what}: over"));
     }
 
-    /// Waits until all nodes follow one leader; who it is.
+    /// Waits until all nodes agree on a leader, and returns it.
     fn wait_well(&self, after: &str) -> usize {
         let (led_by, _) = wait_until(&format!("one leader to all, after: {after}"), WELL_WITHIN, || {
             let agreed: Vec<_> = (1..=HOSTS).map(|n| leader(self.cluster, n)).collect();
@@ -218,8 +218,10 @@ impl<'a> Nemesis<'a> {
     }
 }
 
-/// Processes that do nothing, as fast as they can.
+/// Starts processes that spin on the CPU.
 pub(crate) fn busy(cluster: &Cluster, count: usize) -> Vec<Job> {
     let line = ["bash", "-c", "while :; do :; done"];
     (0..count).map(|n| cluster.testbed.spawn(Host::Client, &format!("busy{n}.log"), &line)).collect()
 }
+
+//~ WELL>RECOVERED WELL_WITHIN>RECOVERY_TIMEOUT wait_well>wait_for_leader is_his>affects_node Rest>StopLoad

@@ -1,4 +1,4 @@
-//! `etcdctl check perf` again and again, on a machine with more work than processors: nobody freezes.
+//! Repeats `etcdctl check perf` on an overloaded machine. No node may freeze.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use super::{
     number_from,
 };
 
-/// Busy processes beside it.
+/// The number of competing busy processes.
 const BUSY: usize = 4;
 /// One check takes a minute.
 const SECONDS: u64 = 60;
@@ -17,14 +17,14 @@ const CHECK_LIMIT: Duration = Duration::from_secs(150);
 /// How long a node may be unresponsive. The watchdog ends a frozen node after ten seconds.
 const SILENT_MAX: Duration = Duration::from_secs(10);
 
-/// Whether a node's front answers within a second.
+/// Whether the node's HTTP server responds within a second.
 fn answers(cluster: &Cluster, n: usize) -> bool {
     let url = format!("http://{}/healthz", Host::Node(n).ip());
     let output = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--max-time", "1", &url]);
     !output.stdout.is_empty()
 }
 
-/// A leader froze for good after one to three and a half minutes of this.
+/// Regression test: a leader froze permanently after one to three and a half minutes of this load.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn nobody_freezes_under_ordinary_writes() {
@@ -61,3 +61,5 @@ fn nobody_freezes_under_ordinary_writes() {
     }
     record_time("a node is unresponsive under load", longest, SILENT_MAX);
 }
+
+//~ CHECK_LIMIT>CHECK_TIMEOUT SILENT_MAX>UNRESPONSIVE_MAX heard>last_seen said>report
