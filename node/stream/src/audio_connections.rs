@@ -1,4 +1,4 @@
-//! The connections on which this node receives audio from the others. [`audio_budget`] decides how many there are.
+//! The connections on which this node receives audio from other nodes. [`audio_budget`] decides how many there are.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use autoradio_machine::NodeId;
 use autoradio_placement::{ClusterView, audio_budget, link};
 use tracing_mutex::stdsync::Mutex;
 
-/// All of them, by peer. A connection closes with its last [`Share`]. Clones share the pool.
+/// The pool of audio connections, by peer. A connection closes when its last stream ends. Clones share the pool.
 #[derive(Clone, Debug, Default)]
 pub struct AudioConnections(Arc<Mutex<Pool>>);
 
@@ -33,18 +33,19 @@ impl std::fmt::Debug for Pool {
 struct Connection {
     client: Client,
     bits_per_s: AtomicU64,
-    /// Whether it has failed or stalled, so that it gets no more streams.
+    /// Set when the connection has failed or stalled. A retired connection gets no new streams.
     is_retired: AtomicBool,
 }
 
-/// One stream's part of a connection.
+/// Guard for the bandwidth that one stream uses on a connection.
 pub(crate) struct Share {
     node: NodeId,
     connection: Arc<Connection>,
     bits_per_s: u64,
 }
 
-/// The budget of one connection from `node`. Loss counts in the direction of the audio, which that node measures.
+/// The bit rate that one connection from `node` may carry. Uses the packet loss towards this node, which `node`
+/// measures.
 fn budget(view: &ClusterView, node: NodeId) -> u64 {
     let loss_ppm = link::reported(view, node, view.me).map_or(0, |link| link.loss_ppm);
     audio_budget::budget_bits_per_s(link::round_trip(view, node), loss_ppm)
@@ -56,7 +57,7 @@ fn loads(connections: &[Arc<Connection>]) -> Vec<u64> {
 
 impl AudioConnections {
     fn with_pool<R>(&self, f: impl FnOnce(&mut Pool) -> R) -> R {
-        f(&mut self.0.lock().expect("nothing panics while it holds the connections"))
+        f(&mut self.0.lock().expect("the connection pool lock is not poisoned"))
     }
 
     fn usable(&self, node: NodeId) -> Vec<Arc<Connection>> {
@@ -66,13 +67,14 @@ impl AudioConnections {
         usable
     }
 
-    /// A client on an open connection to `node`: the spare one, or else the least loaded.
+    /// A client on an open connection to `node`: the spare connection if there is one, else the least loaded.
     pub(crate) fn open_client(&self, node: NodeId) -> Option<Client> {
         let least_loaded = || self.usable(node).into_iter().min_by_key(|it| it.bits_per_s.load(Ordering::Relaxed));
         self.with_pool(|pool| pool.spares.get(&node).cloned()).or_else(|| Some(least_loaded()?.client.clone()))
     }
 
-    /// Keeps a spare connection to each of these nodes, and to no other. A new one opens with its first request.
+    /// Keeps one spare connection to each of `nodes` and drops all other spares. A new connection opens on its first
+    /// request.
     pub(crate) fn spares(&self, peers: &Peers, nodes: &[NodeId]) -> BTreeMap<NodeId, Client> {
         let new: Vec<_> =
             nodes.iter().filter_map(|node| Some((*node, peers.new_audio_connection(*node).ok()?))).collect();
@@ -86,7 +88,7 @@ impl AudioConnections {
         self.with_pool(|pool| pool.spares.remove(&node))
     }
 
-    /// Room for a stream from `node`, on a new connection if the others are full.
+    /// Reserves bandwidth for a stream from `node`. Opens a new connection if the existing ones are full.
     pub(crate) fn take(
         &self,
         peers: &Peers,
@@ -127,7 +129,7 @@ impl Share {
         self.connection.client.clone()
     }
 
-    /// Gives the connection no more streams. Those that it has stay.
+    /// Stops new streams from using the connection. Existing streams continue.
     pub(crate) fn retire(&self) {
         self.connection.is_retired.store(true, Ordering::Relaxed);
     }
@@ -138,3 +140,5 @@ impl Drop for Share {
         self.connection.bits_per_s.fetch_sub(self.bits_per_s, Ordering::Relaxed);
     }
 }
+
+//~ Share>ConnectionShare take>reserve

@@ -1,4 +1,4 @@
-//! The clock that seals what listeners are sent, and forgets the logs that nobody wants.
+//! The periodic task that seals new frames into chunks for listeners, and removes unused mount logs.
 
 use std::{
     collections::BTreeMap,
@@ -13,14 +13,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// How often listeners are written to (measured: `docs/benchmarks.md`; players with the default burst bear it).
+/// Interval between writes to listeners. Players with the default burst tolerate it (`docs/benchmarks.md`).
 const SEAL_EVERY: Duration = Duration::from_secs(1);
-/// Mounts are sealed at different moments, so that not all listeners of a node are written to at once.
+/// Mounts are sealed on different ticks, so that a node does not write to all its listeners at once.
 pub(super) const TICK: Duration = Duration::from_millis(125);
-/// A log that nobody wants is kept so long beyond the mount's hold.
+/// How long an unused log is kept after the mount's hold time has passed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// When a mount is sealed next.
+/// When a mount is next due to be sealed.
 struct Due {
     at: Instant,
     /// The newest frame at the last seal.
@@ -29,7 +29,7 @@ struct Due {
     is_starved: bool,
 }
 
-/// Seals chunks and forgets what nobody wants, until `stop`.
+/// Seals chunks and removes unused logs until `stop` is cancelled.
 pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     let mut due: BTreeMap<MountName, Due> = BTreeMap::new();
     let mut tick = tokio::time::interval(TICK);
@@ -38,7 +38,8 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     loop {
         tokio::select! {
             _ = tick.tick() => turn(ctx, &mut due),
-            // At once: a mount that was deleted and made anew must not begin with what was there before.
+            // Do not wait for a tick: a mount that was deleted and created again must not start with the old mount's
+            // audio.
             Ok(()) = catalogs.changed() => {
                 let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
                 if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
@@ -55,15 +56,15 @@ pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
 }
 
 fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
-    // Sees to it that no time is lost that this process was awake.
+    // The awake clock must be read regularly, or it counts the interval as a pause.
     let _awake = ctx.on_air.clock().now();
-    // Not the view's, which is older: a mount that a source or listener was let in to must not look deleted.
+    // The view's catalog lags. With it, a new mount that already has a source or listener would look deleted.
     let (now, catalog) = (Instant::now(), ctx.raft.catalog());
     let settings = ctx.view.now().settings.clone();
     let mut is_news = false;
     for live in ctx.on_air.all() {
         let name = live.name();
-        // Most turns end here, before the lookups in the catalog.
+        // Most ticks stop here, before the catalog lookups.
         if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
             continue;
         }
@@ -74,7 +75,7 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
         let idle = live.listeners() == 0
             && live.source().is_none()
             && live.silent_for().is_none_or(|silent| silent > hold() + IDLE_MAX)
-            // Of another node's: whoever copies it has it.
+            // Keep the log while this node is the mount's origin.
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
         if !known {
             live.end();
@@ -89,7 +90,7 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
             live.skip_backlog(catalog.mounts.get(name).map(AsRef::as_ref));
             continue;
         }
-        // A constant rhythm: a turn that came late does not shift the next.
+        // Keep a fixed rate: a late tick does not delay the next seal.
         let next = due.entry(name.clone()).or_insert(Due { at: now, newest: None, is_starved: false });
         if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {
             let newest = live.newest();
@@ -103,3 +104,5 @@ fn turn(ctx: &Context, due: &mut BTreeMap<MountName, Due>) {
         ctx.on_air.tell_sealed();
     }
 }
+
+//~ SEAL_EVERY>SEAL_INTERVAL IDLE_MAX>IDLE_TIMEOUT Due>SealSchedule keep_time>run turn>on_tick is_news>should_notify known>exists

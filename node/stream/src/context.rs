@@ -30,3 +30,5 @@ pub struct Context {
     /// Restarts tasks that must run for as long as the node does.
     pub lasting: Lasting,
 }
+
+//~ on_air>logs lasting>supervisor

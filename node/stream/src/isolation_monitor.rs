@@ -1,4 +1,5 @@
-//! Finds the mounts that are starved while this node has no majority. The rules are in `autoradio_policy::isolation`.
+//! Finds the mounts that receive no audio while this node has no majority. The rules are in
+//! `autoradio_placement::isolation`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,10 +13,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Short beside the seconds that it takes a mount to starve.
+/// Short compared with the several seconds after which a mount counts as starved.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// Runs until `stop`. It examines no mount while there is a majority.
+/// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let (clock, mut wanted_since) = (ctx.on_air.clock(), BTreeMap::new());
     let mut majority_seen = clock.now();
@@ -30,7 +31,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-/// `wanted_since` has the time since which each mount has had listeners.
+/// Returns the starved mounts. Also updates `wanted_since`, the time since which each mount has had listeners.
 fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now: Duration) -> BTreeSet<MountName> {
     let (view, stored, logs) = (ctx.view.now(), ctx.raft.claims().stored(), ctx.on_air.all());
     let since = |name: MountName| (name.clone(), wanted_since.get(&name).copied().unwrap_or(now));
@@ -51,3 +52,5 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
     }
     starved
 }
+
+//~ POLL_EVERY>POLL_INTERVAL

@@ -7,11 +7,11 @@ use crate::problems::Problems;
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
 pub struct Metrics {
-    /// Times that a source's sound was silent for longer than its mount's `--silence-after`.
+    /// Times that a source's audio was silent for longer than its mount's `--silence-after`.
     pub sources_silent_total: Counter,
-    /// Times that a source of such a mount stayed connected, and sent nothing.
+    /// Times that a source of a mount with `--silence-after` stayed connected but stopped sending.
     pub sources_frozen_total: Counter,
-    /// What is wrong with mounts here.
+    /// Current problems with mounts on this node.
     pub problems: Problems,
     /// Bytes received from sources.
     pub received_bytes_total: Counter,
@@ -19,11 +19,11 @@ pub struct Metrics {
     pub splices_continued_total: Counter,
     /// Times that a new epoch began a new chain.
     pub splices_new_chain_total: Counter,
-    /// Frames that a subscriber could not get any more from anybody.
+    /// Frames that were skipped because no node had them any more.
     pub frames_lost_total: Counter,
-    /// Bytes of sound sent to other nodes.
+    /// Bytes of audio sent to other nodes.
     pub fabric_sent_bytes_total: Counter,
-    /// Bytes of sound received from other nodes.
+    /// Bytes of audio received from other nodes.
     pub fabric_received_bytes_total: Counter,
 }
 
@@ -32,16 +32,18 @@ impl Metrics {
     pub fn register(&self, registry: &mut Registry) {
         // prometheus-client adds `_total` itself.
         for (name, help, counter) in [
-            ("sources_silent", "Times that a source's sound fell silent", &self.sources_silent_total),
+            ("sources_silent", "Times that a source's audio became silent", &self.sources_silent_total),
             ("sources_frozen", "Times that a connected source stopped sending", &self.sources_frozen_total),
             ("received_bytes", "Bytes received from sources", &self.received_bytes_total),
             ("splices_continued", "Epochs that continued the logical stream", &self.splices_continued_total),
             ("splices_new_chain", "Epochs that began a new chain", &self.splices_new_chain_total),
-            ("frames_lost", "Frames that nobody had any more", &self.frames_lost_total),
-            ("fabric_sent_bytes", "Bytes of sound sent to other nodes", &self.fabric_sent_bytes_total),
-            ("fabric_received_bytes", "Bytes of sound received from other nodes", &self.fabric_received_bytes_total),
+            ("frames_lost", "Frames skipped because no node still had them", &self.frames_lost_total),
+            ("fabric_sent_bytes", "Bytes of audio sent to other nodes", &self.fabric_sent_bytes_total),
+            ("fabric_received_bytes", "Bytes of audio received from other nodes", &self.fabric_received_bytes_total),
         ] {
             registry.register(name, help, counter.clone());
         }
     }
 }
+
+//~ fabric_sent_bytes_total>replication_sent_bytes_total fabric_received_bytes_total>replication_received_bytes_total

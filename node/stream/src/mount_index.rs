@@ -13,12 +13,15 @@ pub type Mounts = SharedMap<MountName, Arc<Mount>>;
 
 /// A mount that was created (no `old`), edited, or deleted (no `new`).
 pub struct Change<'a> {
+    /// The mount's name.
     pub name: &'a MountName,
+    /// The settings before the change.
     pub old: Option<&'a Mount>,
+    /// The settings after the change.
     pub new: Option<&'a Mount>,
 }
 
-/// The differences between two versions of the catalog's mounts. The parts that they share are skipped.
+/// The differences between two versions of the catalog's mounts. Subtrees that both versions share are skipped.
 pub fn changes<'a>(before: &'a Mounts, after: &'a Mounts) -> impl Iterator<Item = Change<'a>> {
     before.diff(after).map(|item| match item {
         DiffItem::Add(name, new) => Change { name, old: None, new: Some(new) },
@@ -49,10 +52,12 @@ impl Dependents {
         }
     }
 
+    /// The mounts that take their audio from `input`.
     pub fn of(&self, input: &MountName) -> impl Iterator<Item = &MountName> {
         self.0.get(input).into_iter().flatten()
     }
 
+    /// Whether no mount takes its audio from another.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,23 +1,23 @@
-//! What is wrong with mounts on this node, for the cluster's status. Each is shown for as long as who found it keeps it.
+//! Problems with mounts on this node, for the cluster status. A problem is shown for as long as its guard exists.
 
 use std::sync::{Arc, Mutex, Weak};
 
-/// So many are told at most: they go to every node each second.
+/// Maximum number of problems reported, because the load report goes to every node each second.
 const TOLD_MAX: usize = 20;
-const UNPOISONED: &str = "nothing panics while it holds the problems";
+const UNPOISONED: &str = "the problem list lock is not poisoned";
 
-/// All of this node's.
+/// This node's current problems. Clones share the list.
 #[derive(Clone, Debug, Default)]
 pub struct Problems(Arc<Mutex<Vec<Weak<str>>>>);
 
-/// One that is shown until it is dropped.
+/// Guard for a problem shown in `radioctl status`. Dropping it clears the problem.
 #[derive(Debug)]
 pub struct Problem {
     _sentence: Arc<str>,
 }
 
 impl Problems {
-    /// Logs and shows a sentence, which has no full stop.
+    /// Logs a problem and shows it until the guard is dropped. The message must not end in a full stop.
     pub fn raise(&self, sentence: &str) -> Problem {
         tracing::warn!("{sentence}");
         let sentence = Arc::from(sentence);
@@ -25,7 +25,7 @@ impl Problems {
         Problem { _sentence: sentence }
     }
 
-    /// The oldest of those that stand.
+    /// The current problems, oldest first, limited to the number that a load report carries.
     #[must_use]
     pub fn all(&self) -> Vec<String> {
         let text = |shown: &Weak<str>| Some(shown.upgrade()?.to_string());
@@ -55,3 +55,5 @@ mod tests {
         assert!(problems.0.lock().unwrap().len() < 10);
     }
 }
+
+//~ TOLD_MAX>REPORTED_MAX sentence>message _sentence>_message

@@ -1,4 +1,4 @@
-//! Keeps what this node remembers of each mount's show up with the claims and the load reports.
+//! Updates this node's record of each mount's show from claims and load reports.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// As often as loads are reported.
+/// Matches the interval of load reports.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Until `stop`.
+/// Runs until `stop` is cancelled.
 pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
     let (shows, mut catalogs, mut looks) = (ctx.on_air.shows(), ctx.raft.watch_catalog(), interval(LOOK_EVERY));
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -39,3 +39,5 @@ fn look(ctx: &Context, changes: &mut ChangeTracker) {
     shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
     shows.retain(&ctx.raft.catalog());
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL keep>run look>poll looks>polls

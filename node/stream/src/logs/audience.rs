@@ -1,4 +1,4 @@
-//! This node's listeners one by one, for panels that list, disconnect and move them.
+//! The registry of this node's listeners, which lets hosting panels list, disconnect and move them.
 
 use std::{
     collections::BTreeMap,
@@ -17,25 +17,27 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{oneshot, watch};
 use tracing_mutex::stdsync::Mutex;
 
-/// Listeners in one answer: under a megabyte, and nobody waits long for the list meanwhile.
+/// Listeners per response. A page stays under a megabyte, and holds the registry's lock only briefly.
 pub const PAGE: usize = 1_000;
-/// What is kept of a `User-Agent`; those of browsers are some 130 long.
+/// A longer `User-Agent` is truncated. Browsers send about 130 characters.
 pub const AGENT_CHARS_MAX: usize = 200;
-/// Ids are random, so that nodes need not agree on them, and no larger than JavaScript's whole numbers.
+/// Ids are random, so that nodes need not coordinate them. 52 bits fit a JavaScript number exactly.
 const ID_BITS: u32 = 52;
-const UNPOISONED: &str = "nothing panics while it holds the list";
+const UNPOISONED: &str = "the listener registry lock is not poisoned";
 
 /// One listener's connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Session {
     id: u64,
+    /// The listener's IP address.
     pub ip: IpAddr,
+    /// The listener's `User-Agent`, truncated to [`AGENT_CHARS_MAX`] characters.
     pub user_agent: Arc<str>,
     since_ms: u64,
 }
 
 impl Session {
-    /// One that begins now. A name that somebody has already is shared.
+    /// Starts a session now, with a random id. A `user_agent` that is passed as an `Arc` is shared rather than copied.
     pub fn new(ip: IpAddr, user_agent: impl Into<Arc<str>>) -> Self {
         let mut user_agent = user_agent.into();
         let kept = first_chars(&user_agent, AGENT_CHARS_MAX);
@@ -51,10 +53,12 @@ impl Session {
     }
 }
 
-/// What an operator wants of a listener.
+/// An operator's command for a listener.
 #[derive(Clone, Debug)]
 pub enum Order {
+    /// Close the listener's connection.
     Disconnect,
+    /// Switch the listener to this mount.
     MoveTo(MountName),
 }
 
@@ -63,7 +67,7 @@ type Key = (MountName, u64);
 #[derive(Debug)]
 struct Entry {
     session: Arc<Session>,
-    /// Until it was given one.
+    /// `None` once a command has been sent.
     order: Option<oneshot::Sender<Order>>,
 }
 
@@ -77,23 +81,24 @@ struct List {
     ordered: watch::Sender<()>,
 }
 
-/// A listener's line on the list, until this is dropped. Awaited, it gives the first order to that listener.
+/// Guard for a listener's registry entry. Dropping it removes the entry. As a future, it resolves to the listener's
+/// first command.
 #[derive(Debug)]
 pub struct Attendance {
     audience: Audience,
     key: Key,
     order: oneshot::Receiver<Order>,
-    /// One that came while its task was forgotten.
+    /// A command that [`Self::clear_waker`] received and that has not been returned yet.
     taken: Option<Order>,
 }
 
 impl Attendance {
-    /// Whether an order waits.
+    /// Whether a command is pending.
     pub fn has_order(&self) -> bool {
         self.taken.is_some() || !self.order.is_empty()
     }
 
-    /// Lets go of the task that awaited it, whose memory its waker would keep.
+    /// Drops the stored waker, which would otherwise keep a finished task's memory allocated.
     pub fn forget_task(&mut self) {
         if let Poll::Ready(order) = Pin::new(&mut *self).poll(&mut Context::from_waker(Waker::noop())) {
             self.taken = Some(order);
@@ -119,22 +124,23 @@ impl Drop for Attendance {
 }
 
 impl Audience {
-    /// Puts a listener on the list at once.
+    /// Adds a listener to the registry until the returned guard is dropped.
     pub fn attend(&self, mount: &MountName, session: Arc<Session>) -> Attendance {
         let ((sender, order), key) = (oneshot::channel(), (mount.clone(), session.id));
         self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), Entry { session, order: Some(sender) });
         Attendance { audience: self.clone(), key, order, taken: None }
     }
 
-    /// Tells that orders were given: for who has many listeners, and awaits none of them.
+    /// Notifies when commands have been sent. For tasks that serve many listeners and do not await each registration.
     pub fn watch_orders(&self) -> watch::Receiver<()> {
         self.0.ordered.subscribe()
     }
 
-    /// Does what a panel asked of any node.
+    /// Handles a panel's request to list, disconnect or move this node's listeners. The request may come through any
+    /// node.
     ///
     /// # Errors
-    /// What is wrong with the name of the mount to move to.
+    /// The name of the destination mount is invalid.
     pub fn answer(&self, mount: &MountName, action: Action) -> Result<ListenersReply, String> {
         let (key, entries) = (|id| (mount.clone(), id), &self.0.entries);
         let (first, last, order) = match action {
@@ -161,3 +167,5 @@ impl Audience {
         Ok(ListenersReply { affected, ..ListenersReply::default() })
     }
 }
+
+//~ PAGE>PAGE_SIZE Order>ListenerCommand Attendance>ListenerRegistration order>command ordered>command_sent taken>pending has_order>has_command forget_task>clear_waker attend>register watch_orders>watch_commands answer>handle_action kept>truncated

@@ -1,20 +1,22 @@
-//! Time as this process was awake to live it. How long a source, or a mount, has been silent counts by what could be heard: after
-//! a pause of the process (SIGSTOP, a virtual machine that moves, a machine with no time for it) nobody was silent.
+//! A clock that stops while the process is paused (SIGSTOP, VM migration, CPU starvation).
+//!
+//! Idle times of sources and mounts use this clock, so that a pause of this node is not mistaken for a dead source.
 
 use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
-/// A clock that is looked at at least each `chunk_clock::TICK`; what passed beyond this between two looks was slept. More than
-/// a busy machine's lateness, and little beside what is counted by it.
+/// The clock is read at least every `chunk_clock::TICK`. Time beyond this limit between two readings counts as a pause.
+/// The limit exceeds the scheduling delay of a busy machine, and is small compared with the timeouts that use the
+/// clock.
 const STEP_MAX: Duration = Duration::from_millis(500);
 
-/// The clock. Cheap to clone.
+/// Measures the time during which the process was running. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct AwakeClock(Arc<Mutex<Look>>);
 
-/// The last look.
+/// The clock's state when it was last read.
 #[derive(Clone, Copy, Debug)]
 struct Look {
     at: Instant,
@@ -36,7 +38,7 @@ impl Default for AwakeClock {
 }
 
 impl AwakeClock {
-    /// How long the process was awake since the clock was made. Somebody has to ask all the time, or it counts too little.
+    /// Time since the clock was created, excluding pauses. The clock must be read regularly, or it counts too little.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.look().awake
@@ -49,7 +51,7 @@ impl AwakeClock {
     }
 
     fn look(&self) -> Look {
-        let mut look = self.0.lock().expect("nothing panics while it holds the clock");
+        let mut look = self.0.lock().expect("the clock lock is not poisoned");
         *look = look.again(Instant::now());
         *look
     }
@@ -72,3 +74,5 @@ mod tests {
         assert_eq!(look.again(began).awake, look.awake, "time does not go back");
     }
 }
+
+//~ Look>Reading again>advance look#2>read look#3>reading look#7>reading passed>elapsed what_was_slept_does_not_count>pauses_are_not_counted

@@ -1,27 +1,30 @@
-//! How much sound a listener gets at once: what he has in hand when the source is away for a moment.
+//! The burst: audio that a new listener receives at once. It fills the player's buffer, which bridges short source
+//! outages.
 
 use std::time::Duration;
 
 use autoradio_media::Container;
 
-/// Measured: players with less than four seconds run dry between two writes. They wait for bytes, not for seconds, so there are as many as
-/// Icecast sends.
+/// Minimum burst in microseconds and bytes. In measurements, players with less than four seconds underran between two
+/// writes.
+/// Players wait for a number of bytes before they start, so the byte count matches Icecast's.
 const USUAL: (u64, usize) = (5_000_000, 64 * 1024);
-/// Pages and clusters leave the encoder when they are over, so it finds out later that its node is dead, and has something for the next
-/// one later. With the usual burst Chromium and VLC heard a failover (`docs/compatibility.md`).
+/// Minimum burst for Ogg and WebM. An encoder sends only complete pages or clusters, so it detects a dead node later
+/// and resumes
+/// later. With the default burst, a failover was audible in Chromium and VLC (`docs/compatibility.md`).
 const PAGED: (u64, usize) = (8_000_000, 80 * 1024);
 
-/// What a listener begins with.
+/// The size of a new listener's burst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Burst {
-    /// What players need of this container.
+    /// The default for the stream's container.
     Usual,
-    /// So much, however few bytes that is.
+    /// This duration, with no minimum number of bytes.
     Of(Duration),
 }
 
 impl Burst {
-    /// The microseconds and the bytes that it has at least, as far as the log reaches.
+    /// The minimum burst in microseconds and bytes. The actual burst is shorter if the log holds less.
     pub fn least(self, container: Option<Container>) -> (u64, usize) {
         match (self, container) {
             (Self::Of(time), _) => (u64::try_from(time.as_micros()).unwrap_or(u64::MAX), 0),
@@ -30,3 +33,5 @@ impl Burst {
         }
     }
 }
+
+//~ USUAL>DEFAULT_BURST PAGED>PAGED_BURST Usual>Default Of>Fixed least>minimum

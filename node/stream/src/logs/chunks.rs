@@ -1,6 +1,6 @@
-//! What listeners are sent: the log in contiguous pieces of about a second, made once and shared by all.
+//! Cuts a mount's log into contiguous chunks of about one second, which all its listeners share.
 //!
-//! A listener costs one write of shared bytes a second this way, and no copy (`docs/benchmarks.md`).
+//! Each listener then costs one write per second and no copying (`docs/benchmarks.md`).
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -9,77 +9,81 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// Turns of the clock whose chunks are kept for listeners that lag; with one a second this is how far they may fall behind.
-/// Turns and not chunks: what comes at once after the fabric stood still is many of these, and nobody is slow for it.
+/// Chunks are kept for this many seals (one per second), which limits how far a listener may fall behind.
+/// The limit counts seals because the backlog after a replication stall makes many chunks at once, through no fault of
+/// the listeners.
 const TURNS_MAX: u64 = 12;
-/// Bytes of chunks that are kept beyond those of the last turn, which all listeners are yet to be woken for: the log's own
-/// bound.
+/// Limit on the total size of the chunks, equal to the log's own limit. The chunks of the latest seal are always kept,
+/// because
+/// no listener has been sent them yet.
 const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// The largest chunk: one write of it fits an ordinary socket buffer.
+/// Maximum chunk size, chosen so that one write fits a typical socket buffer.
 const CHUNK_BYTES_MAX: usize = 64 * 1024;
-/// The largest burst, unless join points lie further apart: ten seconds of the fattest audio.
+/// Maximum burst size: ten seconds at the highest bit rate. It is exceeded only if join points are further apart.
 const BURST_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Kinds of bursts that are kept at a time: that of new listeners, of transcoders, and of who goes on after a pause.
+/// Number of burst sizes cached at a time: for new listeners, for transcoders, and for listeners that resume after a
+/// pause.
 const BURSTS_MAX: usize = 3;
-/// Chunks that end further back than a turn and a page of Ogg are those of a log that was being copied.
+/// Unsealed audio normally amounts to one seal interval plus one Ogg page. More means that the log was still being
+/// replicated.
 const UNSEALED_US_MAX: u64 = 2_000_000;
 
-/// A contiguous piece of a mount's stream.
+/// A contiguous part of a mount's stream.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Chunk {
-    /// Its bytes, frames whole.
+    /// The data of one or more whole frames.
     pub bytes: Bytes,
-    /// The MIME type that it belongs to.
+    /// The MIME type of the stream.
     pub content_type: Arc<str>,
-    /// The title at its end.
+    /// The title in effect at the end of the chunk.
     pub title: Option<Title>,
-    /// What is another one from here on than before.
+    /// How the stream's format changes at the start of this chunk, if it does.
     pub change: Option<Change>,
-    /// What a decoder is set up with at its end.
+    /// The decoder setup in effect at the end of the chunk.
     pub chain: Chain,
 }
 
-/// How a listener starts: then it goes on with the chunks after `number`.
+/// The first data for a new listener, which then continues with the chunks after `number`.
 #[derive(Clone, Debug)]
 pub struct Joined {
-    /// Headers and burst.
+    /// The stream headers followed by the burst.
     pub burst: Chunk,
-    /// What it begins in, and how many of its bytes are the headers of that.
+    /// The chain in which the burst starts, and the length in bytes of that chain's headers.
     pub start: (Chain, usize),
     /// The last chunk that the burst covers.
     pub number: u64,
 }
 
-/// A listener that asks for a chunk that is gone: it was too slow.
+/// The requested chunk has been dropped, because the listener was too slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Missed {
-    /// Seconds, about, that it is behind.
+    /// How many chunks the listener is behind. A chunk is about one second.
     pub behind: u64,
 }
 
 /// The chunks of one mount.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Chunks {
-    /// With the turn that each was made in.
+    /// Each chunk with the number of the seal that made it.
     chunks: VecDeque<(u64, Chunk)>,
-    /// Turns of the clock so far.
+    /// Number of seals so far.
     turn: u64,
     /// Bytes of all chunks.
     kept: usize,
     /// Number of the newest chunk; the first is 1.
     newest: u64,
-    /// The log's frames up to here are in chunks.
+    /// The last frame that has been put into a chunk or skipped.
     upto: Option<Position>,
     content_type: Option<Arc<str>>,
     title: Option<Title>,
     chain: Chain,
-    /// The bursts for those who join before the next chunk, by the seconds and bytes asked for.
+    /// Cached bursts for listeners that join before the next chunk, keyed by the requested microseconds and bytes.
     #[serde(skip)]
     bursts: Vec<((u64, usize), Joined)>,
 }
 
 impl Chunks {
-    /// Puts what the log has since the last turn into chunks, and forgets the oldest; returns the newest chunk's number.
+    /// Turns new frames into chunks and drops expired chunks. Returns the number of the newest chunk.
     pub(super) fn seal(&mut self, log: &MountLog) -> u64 {
         self.turn += 1;
         self.gather(log);
@@ -93,12 +97,12 @@ impl Chunks {
         self.newest
     }
 
-    /// Puts what the log has into chunks.
+    /// Turns all frames after `upto` into chunks.
     fn gather(&mut self, log: &MountLog) {
         loop {
             let mut frames = match log.after(self.upto, CHUNK_BYTES_MAX) {
                 Ok(frames) => frames,
-                // So long nobody listened that the log went on without us: start at what there is.
+                // The log evicted the next frame while there were no listeners. Start at its oldest frame.
                 Err(LogError::Fallen { .. }) => log.after(None, CHUNK_BYTES_MAX).unwrap_or_default(),
                 Err(_) => Vec::new(),
             };
@@ -123,7 +127,7 @@ impl Chunks {
         }
     }
 
-    /// Passes over what the log has, while nobody listens.
+    /// Skips to the end of the log without making chunks. Used while there are no listeners.
     pub(super) fn skip(&mut self, log: &MountLog) {
         self.chunks.clear();
         self.kept = 0;
@@ -131,7 +135,7 @@ impl Chunks {
         self.upto = log.newest();
     }
 
-    /// Leaves out the frames that are in no chunk yet, except for the last `keep_us`. It does not skip a change of the stream.
+    /// Skips unsealed frames except for the last `keep_us`. Does nothing if that would skip a format change.
     pub(super) fn skip_to_last(&mut self, log: &MountLog, keep_us: u64) {
         let Some((upto, point)) = self.upto.zip(log.join_point(keep_us)).filter(|(upto, point)| *upto < point.first)
         else {
@@ -151,7 +155,7 @@ impl Chunks {
         }
     }
 
-    /// Frames as one piece; titles are taken note of and are no audio.
+    /// Concatenates the frames' data. Title frames update `self.title` and add no bytes.
     fn join(&mut self, frames: &[Frame]) -> Bytes {
         let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());
         for frame in frames {
@@ -174,7 +178,8 @@ impl Chunks {
         }
     }
 
-    /// Where a new listener starts that wants at least so many microseconds and bytes; `None` while the log has no frame to start at.
+    /// Builds a new listener's burst of at least `minimum` microseconds and bytes. Returns `None` while the log has no
+    /// join point.
     pub(super) fn join_at(&mut self, log: &MountLog, least: (u64, usize)) -> Option<Joined> {
         if self.upto.is_none() {
             self.upto = log.newest();
@@ -188,7 +193,8 @@ impl Chunks {
         let burst_us = log.burst_us(self.upto?, least.0, least.1);
         let point = log.join_point(burst_us).or_else(|| headers_alone(log))?;
         if self.upto.is_some_and(|upto| upto < point.first) {
-            // A burst shorter than a chunk: what it starts with must be in a chunk that is over.
+            // The burst is shorter than the unsealed audio. Seal that audio now, so that the burst can end at a chunk
+            // boundary.
             self.gather(log);
         }
         let upto = self.upto?;
@@ -198,7 +204,7 @@ impl Chunks {
         let first_header = frames.first().filter(|first| first.kind == FrameKind::Header);
         let start = (self.chain.at(log, point.first), first_header.map_or(bytes.len(), |header| header.data.len()));
         self.chain = start.0.at(log, upto);
-        // A title that is in force counts for a listener that joins now, whenever it came.
+        // A new listener gets the current title, even if it was set before the burst starts.
         self.title = log.title().or(self.title.take());
         for frame in frames.iter().filter(|f| f.kind != FrameKind::Title && !log.ends_foreign_chain(f)) {
             bytes.extend_from_slice(&frame.data);
@@ -211,7 +217,7 @@ impl Chunks {
         Some(joined)
     }
 
-    /// The chunk after `number`; `None` while there is none.
+    /// The chunk after `number`, or `None` if it has not been sealed yet.
     pub(super) fn after(&self, number: u64) -> Result<Option<Chunk>, Missed> {
         let behind = self.newest.saturating_sub(number);
         let Some(back) = usize::try_from(behind).ok().filter(|b| *b <= self.chunks.len()) else {
@@ -221,15 +227,17 @@ impl Chunks {
     }
 }
 
-/// Where a listener starts while there are headers and no sound yet: lossless silence takes half a minute to fill a page.
+/// The join point of a stream that has headers but no audio yet. Losslessly encoded silence takes half a minute to fill
+/// a page.
 fn headers_alone(log: &MountLog) -> Option<JoinPoint> {
     let newest = log.frames().rfind(|frame| frame.kind != FrameKind::Title)?;
     (newest.kind == FrameKind::Header && newest.position.epoch == log.newest()?.epoch)
         .then_some(JoinPoint { first: newest.position, header: None })
 }
 
-/// How many of these frames are of one stream for who decodes it: some listeners are let go where it becomes another, and get all
-/// that is before.
+/// Counts the leading frames that have the same format. A chunk must end at a format change, so that listeners who are
+/// disconnected
+/// there receive all audio before it.
 fn alike(log: &MountLog, frames: &[Frame]) -> usize {
     let content_type = |frame: &Frame| log.epoch_start(frame.position.epoch).map(|epoch| epoch.content_type.as_str());
     let is_other = |(before, frame): (&Frame, &Frame)| {
@@ -241,8 +249,9 @@ fn alike(log: &MountLog, frames: &[Frame]) -> usize {
     frames.iter().zip(frames.iter().skip(1)).position(is_other).map_or(frames.len(), |at| at + 1)
 }
 
-/// The frames from a join point to `upto`, all of them, since the chunks go on there: a burst of too many bytes starts
-/// later, and is let be where no join point is nearer.
+/// Collects all frames from a join point to `upto`, where the chunks continue. A burst that exceeds [`BURST_BYTES_MAX`]
+/// starts at a
+/// later join point if there is one.
 fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position) -> Option<(JoinPoint, Vec<Frame>)> {
     loop {
         let frames = log.frames_from(point.first).take_while(|frame| frame.position <= upto);
@@ -253,7 +262,7 @@ fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position
         let nearer = log.join_point(burst_us).filter(|nearer| nearer.first <= upto);
         match nearer {
             Some(nearer) => point = nearer,
-            // The chunks end before the next one.
+            // There is no later join point before `upto`.
             None => burst_us = 0,
         }
     }
@@ -262,3 +271,5 @@ fn burst(log: &MountLog, mut point: JoinPoint, mut burst_us: u64, upto: Position
 #[cfg(test)]
 #[path = "chunks_tests.rs"]
 mod tests;
+
+//~ TURNS_MAX>SEALS_KEPT_MAX Joined>ListenerStart Missed>Lagged join>concat least>minimum asked>requested alike>same_format_len headers_alone>header_only_join_point

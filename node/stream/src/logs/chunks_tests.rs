@@ -1,4 +1,4 @@
-//! Bursts and the chunks after them, of logs of numbered frames.
+//! Tests of bursts and the chunks that follow them.
 
 use autoradio_media::{EpochStart, LogLimits};
 
@@ -11,7 +11,7 @@ fn log() -> MountLog {
     log
 }
 
-/// Appends frames up to this number, each of so many bytes.
+/// Appends frames of `bytes` bytes each, up to sequence number `upto`.
 fn fill(log: &mut MountLog, upto: u64, bytes: usize) {
     for seq in log.newest().map_or(0, |newest| newest.seq + 1)..=upto {
         let data = Bytes::from(vec![u8::try_from(seq % 251).unwrap(); bytes]);
@@ -20,7 +20,7 @@ fn fill(log: &mut MountLog, upto: u64, bytes: usize) {
     }
 }
 
-/// Reads on from a chunk's number: how many chunks and bytes follow.
+/// Reads all chunks after `number`. Returns their count and total size.
 fn read_on(chunks: &Chunks, mut number: u64) -> Result<(u64, usize), Missed> {
     let (before, mut bytes) = (number, 0);
     while let Some(chunk) = chunks.after(number)? {
@@ -45,7 +45,7 @@ fn what_comes_at_once_after_a_stall_makes_nobody_slow() {
     }
     fill(&mut log, 80, 100);
     chunks.seal(&log);
-    assert!(read_on(&chunks, joined.number).is_err(), "after twelve turns it is slow");
+    assert!(read_on(&chunks, joined.number).is_err(), "the chunks expire after twelve seals");
     let kept: usize = chunks.chunks.iter().map(|(_, chunk)| chunk.bytes.len()).sum();
     assert_eq!(chunks.kept, kept);
 }
@@ -60,7 +60,7 @@ fn a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on() {
     assert!(joined.burst.bytes.ends_with(&newest.data));
 }
 
-/// Players wait for bytes: at 32 kbit/s mplayer began after 12 s.
+/// Players wait for a number of bytes. Without a byte minimum, mplayer takes 12 s to start at 32 kbit/s.
 #[test]
 fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
     for (frame_bytes, frames) in [(400, 164), (4_000, 50)] {
@@ -72,7 +72,7 @@ fn a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago() {
     }
 }
 
-/// The last turn was in the middle of a copy.
+/// The last seal happened while the log was still being replicated.
 #[test]
 fn a_burst_ends_now_where_the_chunks_end_long_ago() {
     let (mut log, mut chunks) = (log(), Chunks::default());
@@ -83,7 +83,7 @@ fn a_burst_ends_now_where_the_chunks_end_long_ago() {
     assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [198, 199, 200]);
 }
 
-/// One who went on after a pause had the burst made anew for the next who came.
+/// A listener that resumes after a pause must not evict the cached burst of new listeners.
 #[test]
 fn who_join_before_the_next_chunk_share_one_burst() {
     let (mut log, mut chunks) = (log(), Chunks::default());
@@ -95,3 +95,5 @@ fn who_join_before_the_next_chunk_share_one_burst() {
     chunks.seal(&log);
     assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().number, first.number + 1);
 }
+
+//~ read_on>read_after what_comes_at_once_after_a_stall_makes_nobody_slow>backlog_after_a_stall_does_not_make_listeners_lag a_burst_of_too_many_bytes_starts_later_and_ends_where_the_chunks_go_on>oversized_burst_is_trimmed_at_its_start a_burst_has_its_seconds_and_its_bytes_though_the_chunks_end_a_moment_ago>burst_meets_both_minimums_despite_unsealed_frames a_burst_ends_now_where_the_chunks_end_long_ago>burst_ends_at_the_live_edge_when_chunks_are_stale who_join_before_the_next_chunk_share_one_burst>listeners_joining_before_the_next_chunk_share_one_burst

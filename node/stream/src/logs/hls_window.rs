@@ -1,4 +1,4 @@
-//! A mount's last segments on this node, each made once, and the playlist of them.
+//! Caches a mount's most recent HLS segments on this node, and maintains their playlist.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -19,25 +19,30 @@ use tracing_mutex::stdsync::Mutex;
 
 use super::{Listening, LiveMount};
 
-/// Segments in a playlist. A node that nobody has asked yet must be able to make them all of its log.
+/// Segments in a playlist. The log must be long enough for a node to build all of them on the first request.
 const LISTED_MAX: usize = 4;
-/// Those that are kept: as long again after they were listed (RFC 8216 §6.2.2), and the one that is not listed yet.
+/// Segments cached. A segment stays for one more playlist length after it leaves the playlist (RFC 8216 §6.2.2), and
+/// the newest is
+/// not listed yet.
 const KEPT_MAX: usize = 2 * LISTED_MAX + 2;
-/// A node that does not have a segment so long after this one is not waited for: players hold two more.
+/// How long a new segment waits for other nodes to have it before it is listed anyway. Players have two more segments
+/// buffered.
 const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
 /// After a partition, the other side's numbers may be this far behind the playlist, which then waits for them. If they are
 /// further behind, the playlist starts again, because players would run dry meanwhile.
 const NUMBERS_BEHIND_MAX: u64 = 2;
-/// However many ask, the log is looked at no more often.
+/// The log is checked at most once in this interval, regardless of the request rate.
 const FRESH_FOR: Duration = Duration::from_millis(100);
 
-/// Segments that follow each other, up to the newest that may be listed.
+/// The consecutive segments of the current playlist.
 #[derive(Default)]
 pub struct Listed {
+    /// The segments, oldest first.
     pub segments: Vec<Segment>,
-    /// Whether the log was behind the others' when they were taken from it.
+    /// Whether this node's log was behind other nodes' logs when the playlist was built.
     pub is_behind: bool,
-    /// Their playlist, and the mount under whose name it was asked for first: a sibling's is read under two.
+    /// The cached playlist text and the mount name that it was rendered for. An AAC sibling's playlist is requested
+    /// under two names.
     playlist: OnceLock<(MountName, Bytes)>,
 }
 
@@ -50,7 +55,7 @@ impl Listed {
     }
 }
 
-/// A mount's last segments. Its log is copied to this node for as long as this lives.
+/// A mount's most recent segments. The mount's log is replicated to this node for as long as the window exists.
 pub struct Window {
     live: Arc<LiveMount>,
     _copied: Listening,
@@ -59,7 +64,7 @@ pub struct Window {
 
 #[derive(Default)]
 struct Made {
-    /// By number, with when each was made.
+    /// Segments by number, each with its creation time.
     segments: BTreeMap<u64, (Instant, Segment)>,
     /// Segments whose numbers the log has used again. A playlist may have named them, with their checksums.
     replaced: VecDeque<Segment>,
@@ -68,20 +73,22 @@ struct Made {
 }
 
 impl Window {
+    /// Creates an empty window. `listening` keeps the log replicated, and is not reported as a listener.
     pub fn new(live: Arc<LiveMount>, listening: Listening) -> Self {
         Self { live, _copied: listening.as_probe(), made: Mutex::default() }
     }
 
+    /// The mount that the segments are made from.
     pub fn live(&self) -> &Arc<LiveMount> {
         &self.live
     }
 
-    /// What a playlist has now.
+    /// The current playlist.
     pub fn listed(&self, view: &ClusterView) -> Arc<Listed> {
         self.fresh(view, |made| made.listed.clone())
     }
 
-    /// The first segment that is the wanted one, listed or not: another node may have listed it.
+    /// The newest segment that matches. Unlisted segments count too, because another node may have listed them.
     pub fn find(&self, view: &ClusterView, is_wanted: impl Fn(&Segment) -> bool) -> Option<Segment> {
         self.fresh(view, |made| made.segments.values().map(|(_, it)| it).rfind(|it| is_wanted(it)).cloned())
     }
@@ -92,7 +99,7 @@ impl Window {
     }
 
     fn fresh<R>(&self, view: &ClusterView, read: impl FnOnce(&Made) -> R) -> R {
-        let (mut made, now) = (self.made.lock().expect("nothing panics while it holds the segments"), Instant::now());
+        let (mut made, now) = (self.made.lock().expect("the segment cache lock is not poisoned"), Instant::now());
         if made.looked_at.is_none_or(|at| now >= at + FRESH_FOR) {
             made.looked_at = Some(now);
             // A playlist cannot grow backwards, so it waits for the older frames.
@@ -117,7 +124,7 @@ impl Made {
         all.find(|segment| segment.mark.number == number && segment.checksum == checksum)
     }
 
-    /// Makes the segments that have become whole.
+    /// Builds newly completed segments and drops outdated ones.
     fn follow(&mut self, log: &MountLog, now: Instant) {
         let open = log.marks().next_back().map_or(u64::MAX, |mark| mark.number);
         // A number is used again if the next origin lacked a dead origin's last frames, or was on the other side of a partition.
@@ -126,7 +133,7 @@ impl Made {
                 || log.mark(number).is_some_and(|mark| *mark != segment.mark)
                 || log.mark(number + 1).is_some_and(|next| next.frame != segment.end)
         };
-        // Where the numbers jump, the mount was off the air: nobody starts before that.
+        // A jump in the numbers means that the mount was off air. Segments before the jump are not served.
         let mut steps = log.marks().rev().zip(log.marks().rev().skip(1));
         let first = steps.find(|(mark, before)| mark.number != before.number + 1).map_or(0, |(mark, _)| mark.number);
         self.segments.retain(|number, (_, segment)| {
@@ -155,7 +162,7 @@ impl Made {
     /// Updates the playlist. It only moves forward, and never gives a listed number another URL (RFC 8216 §6.2.1).
     fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
         let before = &self.listed.segments;
-        // What was listed stays so, whatever is heard of the others since.
+        // A segment that was listed stays listed, regardless of later load reports.
         let ready = self.segments.values().rev().skip_while(|(at, it)| {
             before.last().is_none_or(|last| last.end != it.end) && !may_list(it.end, now >= *at + OVERDUE_AFTER)
         });
@@ -180,7 +187,8 @@ impl Made {
     }
 }
 
-/// Whether one playlist can have both. No player goes on from one codec to another, and a playlist can only count discontinuities up.
+/// Whether `next` may follow `segment` in one playlist. Players cannot switch codecs, and the discontinuity sequence
+/// can only increase.
 fn leads_to(segment: &Segment, next: &Segment) -> bool {
     segment.mark.number + 1 == next.mark.number
         && segment.end == next.mark.frame
@@ -200,3 +208,5 @@ fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
 
 #[cfg(test)]
 mod tests;
+
+//~ Listed>MediaPlaylist Made>SegmentCache made>cache FRESH_FOR>REFRESH_INTERVAL looked_at>refreshed_at fresh>with_refreshed whose>rendered_for _copied>_listener may_go_on>continuable leads_to>is_followed_by

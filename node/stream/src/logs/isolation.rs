@@ -7,11 +7,12 @@ use autoradio_placement::isolation::REPORTED_MAX;
 use autoradio_watched::Watched;
 use tokio::sync::watch;
 
-/// The starved mounts; `None` while the node is not isolated. Clones share them.
+/// The set of starved mounts, or `None` while the node is not isolated. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Isolation(watch::Sender<Option<BTreeSet<MountName>>>);
 
 impl Isolation {
+    /// Replaces the set of starved mounts. `None` means that the node is not isolated.
     pub fn set(&self, starved: Option<BTreeSet<MountName>>) {
         self.0.send_replace(starved);
     }
@@ -22,6 +23,7 @@ impl Isolation {
         self.0.look(Option::is_some)
     }
 
+    /// Whether the node is isolated and receives no audio for this mount.
     pub fn is_starved(&self, mount: &MountName) -> bool {
         self.0.look(|starved| starved.as_ref().is_some_and(|starved| starved.contains(mount)))
     }

@@ -1,4 +1,4 @@
-//! One mount on this node: its log, its source if it is here, and who listens.
+//! A mount's state on this node: its log, its listeners, and its source if that is connected here.
 
 use std::{
     collections::BTreeMap,
@@ -44,52 +44,52 @@ pub use source_handle::WaitingSource;
 use way::Line;
 pub use way::Way;
 
-/// Frames came in within so long: the mount is live.
+/// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
-/// What ended so long before the next source began is no part of a new listener's burst.
+/// Audio that ended this long before the next source started is left out of a new listener's burst.
 const PAST_AFTER: Duration = Duration::from_secs(10);
-const UNPOISONED: &str = "nothing panics while it holds a mount's log";
+const UNPOISONED: &str = "the mount's locks are not poisoned";
 
-/// What listeners wait for.
+/// The state that listeners watch: the number of the newest chunk, and whether the mount has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sealed {
     pub(super) number: u64,
-    /// The mount was deleted: everybody goes.
+    /// The mount was deleted, so all listeners must disconnect.
     pub(super) ended: bool,
 }
 
-/// What a node can tell of a source that is connected to it.
+/// A snapshot of a source that is connected to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceState {
-    /// Its lease's epoch; 0 while the claim is being made.
+    /// The epoch of the source's claim, or 0 while the claim is pending.
     pub epoch: u64,
-    /// As in its claim.
+    /// The priority in the source's claim.
     pub priority: i32,
-    /// How long ago it last sent something.
+    /// Time since the source last sent data.
     pub idle: Duration,
-    /// How long it has had this epoch.
+    /// How long the source has had this epoch.
     pub held_for: Duration,
-    /// Whether its sound has been silent for longer than the mount bears.
+    /// Whether the audio has been silent for longer than the mount's `--silence-after`.
     pub is_dead_air: bool,
 }
 
-/// What a source is reached by for as long as it has a mount's place.
+/// The channels that control a source while it holds a mount's source slot.
 #[derive(Clone, Debug)]
 pub struct Seat {
-    /// As in its claim.
+    /// The priority in the source's claim.
     pub priority: i32,
-    /// Titles from outside.
+    /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
     pub titles: mpsc::Sender<Title>,
-    /// Ends its connection.
+    /// Cancelling this token disconnects the source.
     pub stop: CancellationToken,
-    /// Asks it to give way to another: it keeps its connection, and may be back.
+    /// Cancelling this token makes the source yield to another. It stays connected and may return on air.
     pub aside: CancellationToken,
 }
 
 #[derive(Debug)]
 struct Source {
     epoch: u64,
-    /// By the mount's clock.
+    /// A reading of the mount's awake clock.
     last_byte: Duration,
     epoch_began: Duration,
     is_dead_air: bool,
@@ -108,26 +108,26 @@ impl Source {
     }
 }
 
-/// One mount on this node.
+/// A mount's log, listeners and local source on this node.
 #[derive(Debug)]
 pub struct LiveMount {
     name: MountName,
-    /// The revision at which this mount was created: another of its name that was deleted has another.
+    /// The revision at which the mount was created. It distinguishes the mount from a deleted one with the same name.
     created: u64,
     log: RwLock<MountLog>,
-    /// Grows with each append, for those who read the log itself.
+    /// Incremented on each append, to wake tasks that read the log directly.
     appended: watch::Sender<u64>,
     as_sent: Line,
     one_chain: Line,
-    /// What the latter is made of, while somebody listens so.
+    /// The rewritten log that feeds `one_chain`. Empty while `one_chain` has no listeners.
     one: Mutex<OneChain>,
-    /// Who only looks before he listens.
+    /// Number of listeners that are only probes, and are not reported.
     probes: AtomicU32,
     source: Mutex<Option<Source>>,
     codec: Mutex<String>,
-    /// Of sources that wait, by dj: as many as the mount has.
+    /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     kept_titles: Mutex<BTreeMap<String, Title>>,
-    /// By which silence is counted.
+    /// Measures how long the source and the mount have been idle.
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
@@ -167,7 +167,7 @@ impl LiveMount {
         }
     }
 
-    /// The mount.
+    /// The mount's name.
     #[must_use]
     pub fn name(&self) -> &MountName {
         &self.name
@@ -179,18 +179,18 @@ impl LiveMount {
         self.created
     }
 
-    /// Whether this is the mount that the catalog has, and not one of that name which was deleted.
+    /// Whether the catalog contains this mount, as opposed to none or a newer one with the same name.
     #[must_use]
     pub fn is_in(&self, catalog: &Catalog) -> bool {
         catalog.mounts.contains_key(&self.name) && catalog.created(&self.name) == self.created
     }
 
-    /// Reads the log; `f` must be short.
+    /// Calls `f` with the log under a read lock. `f` must return quickly.
     pub fn with_log<R>(&self, f: impl FnOnce(&MountLog) -> R) -> R {
         f(&self.log.read().expect(UNPOISONED))
     }
 
-    /// Begins an epoch; frames of older ones are refused once its first frame has come.
+    /// Begins an epoch. Frames of older epochs are rejected once its first frame has arrived.
     ///
     /// # Errors
     /// A newer epoch is known.
@@ -198,8 +198,8 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).begin_epoch(start)
     }
 
-    /// Begins this node's own epoch after what the log has; frames of older ones are refused from this moment on. The
-    /// splicer makes the source's frames continue the stream. A merge epoch continues no particular frame.
+    /// Begins an epoch with this node as origin, and rejects frames of older epochs from now on.
+    /// The returned splicer makes the source's frames continue the stream. A merge epoch continues no particular frame.
     #[must_use]
     pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, is_merge: bool) -> Splicer {
         let mut log = self.log.write().expect(UNPOISONED);
@@ -207,14 +207,15 @@ impl LiveMount {
         let start =
             EpochStart { epoch, content_type: content_type.to_owned(), continues: log.newest().filter(|_| !is_merge) };
         if let Err(error) = log.begin_epoch(start) {
-            // A newer claim's frames are here already: this one's are refused one by one, until the catalog says so.
-            tracing::debug!(mount = %self.name, %error, "the epoch is over as it begins");
+            // Frames of a newer claim have already arrived. This epoch's frames are rejected until the catalog shows
+            // the newer claim.
+            tracing::debug!(mount = %self.name, %error, "the new epoch is already superseded");
         }
         log.fence(epoch);
         splicer
     }
 
-    /// Refuses frames of older epochs from now on: the claim was made, and what its source sends is yet to be seen.
+    /// Rejects frames of older epochs from now on. Used when a claim is made, before its source has sent a frame.
     pub fn fence(&self, epoch: u64) {
         self.log.write().expect(UNPOISONED).fence(epoch);
     }
@@ -224,14 +225,14 @@ impl LiveMount {
         self.chosen_epoch.fetch_max(epoch, Ordering::Relaxed);
     }
 
-    /// The highest epoch that this log has taken or was fenced by, or that this node has chosen.
+    /// The highest epoch that this log has accepted or was fenced by, or that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {
         let logged = self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch));
         logged.max(self.chosen_epoch.load(Ordering::Relaxed))
     }
 
-    /// What is in force before the first frame that a follower gets: headers and title. Headers of a chain that began in a
-    /// gap take their place in the log.
+    /// Sets the headers and title that apply to the first frame that a follower receives.
+    /// If their chain began during a gap, the headers are appended to the log as a frame.
     ///
     /// # Errors
     /// The headers' epoch is stale.
@@ -251,16 +252,16 @@ impl LiveMount {
         Ok(())
     }
 
-    /// Appends frames in order; those that are there already are passed over. `lost` is told of sequence numbers that
-    /// nobody had.
+    /// Appends frames in order and skips duplicates. If `over_gaps` is given, gaps are allowed and the number of
+    /// missing frames is added to it.
     ///
     /// # Errors
-    /// The epoch is stale, or a frame is missing before one of these.
+    /// The epoch is stale, or there is a gap and `over_gaps` is `None`.
     pub fn append(&self, frames: Vec<Frame>, over_gaps: Option<&mut u64>) -> Result<(), LogError> {
         self.append_marked(frames, &[], over_gaps)
     }
 
-    /// The same with the marks of HLS's segments among them: no frame is seen without its marks, and no mark without its frame.
+    /// Like [`Self::append`], with HLS segment marks. A frame and its marks become visible to readers together.
     pub(crate) fn append_marked(
         &self,
         frames: Vec<Frame>,
@@ -300,80 +301,79 @@ impl LiveMount {
         result
     }
 
-    /// Takes in how far a sender has come with frames that are about to be appended.
+    /// Records a sender's progress marks for frames that are about to be appended.
     pub fn mark_progress(&self, marks: impl IntoIterator<Item = Progress>) {
         for mark in marks {
             self.log.write().expect(UNPOISONED).mark_progress(mark);
         }
     }
 
-    /// How often frames came again after it was not live, or after some that were lost.
+    /// Number of interruptions so far: times that frames resumed after the mount was not live, or after lost frames.
     #[must_use]
     pub fn gaps(&self) -> u32 {
         self.gaps.load(Ordering::Relaxed)
     }
 
-    /// Tells of appends.
+    /// Returns a receiver that is notified after each append.
     #[must_use]
     pub fn appends(&self) -> watch::Receiver<u64> {
         self.appended.subscribe()
     }
 
-    /// The newest frame's place.
+    /// The position of the newest frame.
     #[must_use]
     pub fn newest(&self) -> Option<Position> {
         self.with_log(MountLog::newest)
     }
 
-    /// Whether frames came in lately.
+    /// Whether a frame has arrived within the last two seconds.
     #[must_use]
     pub fn live(&self) -> bool {
         self.silent_for().is_some_and(|silent| silent < LIVE_WITHIN)
     }
 
-    /// How long ago the last frame came, as far as this process was awake; `None` for never.
+    /// Time since the last frame, excluding pauses of this process. `None` if no frame has arrived yet.
     #[must_use]
     pub fn silent_for(&self) -> Option<Duration> {
         let last = *self.last_frame.lock().expect(UNPOISONED);
         last.map(|at| self.clock.now().saturating_sub(at))
     }
 
-    /// What the source sends that was here last: `mp3 44100 Hz stereo`; empty where there was none.
+    /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
     #[must_use]
     pub fn codec(&self) -> String {
         self.codec.lock().expect(UNPOISONED).clone()
     }
 
-    /// Keeps a title for a source that waits until the mount is free for it.
+    /// Stores a waiting source's title until that source goes on air.
     pub fn keep_title(&self, dj: &str, title: Title) {
         self.kept_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
     }
 
-    /// The title that was kept for a source.
+    /// Removes and returns the title that was stored for a waiting source.
     pub fn take_title(&self, dj: &str) -> Option<Title> {
         self.kept_titles.lock().expect(UNPOISONED).remove(dj)
     }
 
-    // === listeners ===
     /// Counts a listener for as long as the guard lives.
     #[must_use]
     pub fn listen(self: &Arc<Self>) -> Listening {
         Listening::new(self.clone())
     }
 
-    /// Listeners here.
+    /// Number of listeners on this node, including probes.
     #[must_use]
     pub fn listeners(&self) -> u32 {
         self.as_sent.listeners() + self.one_chain.listeners()
     }
 
-    /// Those of them that are reported: without who only looks.
+    /// Number of listeners on this node, excluding probes.
     #[must_use]
     pub fn people(&self) -> u32 {
         self.listeners().saturating_sub(self.probes.load(Ordering::Relaxed))
     }
 
-    /// Lets everybody go.
+    /// Disconnects all listeners and the source.
     pub fn end(&self) {
         for way in [Way::AsSent, Way::OneChain] {
             self.line(way).sealed.send_modify(|sealed| sealed.ended = true);
@@ -381,9 +381,7 @@ impl LiveMount {
         self.stop_source();
     }
 
-    // === the source, if it is here ===
-
-    /// Takes the place of this node's source for a connection; `None` while another has it.
+    /// Acquires the mount's source slot on this node. Returns `None` if another source holds it.
     #[must_use]
     pub fn take_source(self: &Arc<Self>, seat: &Seat) -> Option<SourceHandle> {
         let mut source = self.source.lock().expect(UNPOISONED);
@@ -395,7 +393,7 @@ impl LiveMount {
         Some(SourceHandle { live: self.clone() })
     }
 
-    /// The source that is connected here.
+    /// The state of the source that is connected to this node, if any.
     #[must_use]
     pub fn source(&self) -> Option<SourceState> {
         let now = self.clock.now();
@@ -403,7 +401,7 @@ impl LiveMount {
         source.as_ref().map(|source| source.state(now))
     }
 
-    /// Asks the source that is here to give way to another, if `may` says so of it.
+    /// Tells the local source to yield if `may_displace` returns true for it. Returns whether the source was told.
     pub fn displace(&self, may: impl FnOnce(SourceState) -> bool) -> bool {
         let now = self.clock.now();
         let aside_of = |source: &Source| may(source.state(now)).then(|| source.seat.aside.clone());
@@ -411,14 +409,14 @@ impl LiveMount {
         aside.inspect(CancellationToken::cancel).is_some()
     }
 
-    /// Sets the title through the source that is connected here; false if there is none.
+    /// Sends a title to the local source. Returns false if there is no local source or its title queue is full.
     #[must_use]
     pub fn set_title(&self, title: Title) -> bool {
         let source = self.source.lock().expect(UNPOISONED);
         source.as_ref().is_some_and(|s| s.seat.titles.try_send(title).is_ok())
     }
 
-    /// Ends the connection of the source that is here, if there is one.
+    /// Disconnects the local source, if there is one.
     pub fn stop_source(&self) {
         let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.seat.stop.clone());
         if let Some(stop) = stop {
@@ -426,7 +424,7 @@ impl LiveMount {
         }
     }
 
-    /// What this node reports of the mount.
+    /// The mount's entry in this node's load report.
     #[must_use]
     pub fn load(&self) -> MountLoad {
         let (newest, bitrate, title, content_type) = self.with_log(|log| {
@@ -449,3 +447,5 @@ impl LiveMount {
         }
     }
 }
+
+//~ Sealed>SealState Seat>SourceControl seat>control aside>displace aside_of>displace_token_of may>may_displace PAST_AFTER>STALE_AFTER kept_titles>pending_titles keep_title>store_title one>unchained people>reported_listeners silent_for>idle_for silent>idle way>delivery end_elsewhere>remote_end

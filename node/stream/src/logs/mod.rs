@@ -1,4 +1,6 @@
-//! The mount logs of this node. Front, fabric, Icecast and status meet here.
+//! This node's mount logs, shared by the HTTP server, replication, the local Icecast and the status.
+//!
+//! Start with [`MountLogs`], the registry, and [`LiveMount`], the state of one mount.
 
 mod audience;
 mod awake_clock;

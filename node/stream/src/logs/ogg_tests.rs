@@ -1,4 +1,4 @@
-//! What becomes of listeners where one Ogg stream follows another.
+//! Tests of what listeners receive when one Ogg chain follows another.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{Burst, Joined, LiveMount, awake_clock::AwakeClock};
 
-/// A page with one packet; its checksum is nobody's concern here.
+/// An Ogg page with one packet. The checksum is left at zero, because nothing here verifies it.
 fn page(flags: u8, granule: u64, sequence: u32, packet: &[u8]) -> Vec<u8> {
     let length = u8::try_from(packet.len()).unwrap();
     let head =
@@ -17,7 +17,7 @@ fn page(flags: u8, granule: u64, sequence: u32, packet: &[u8]) -> Vec<u8> {
     [&head.concat()[..], &[1, length], packet].concat()
 }
 
-/// A song's headers, and a second of it. An encoder has its own gain.
+/// A song's headers and one second of audio. A different `gain` simulates a different encoder.
 fn song(title: &str, gain: u8) -> [(FrameKind, Vec<u8>); 2] {
     let head = [&b"OpusHead\x01\x02\x38\x01\x80\xbb\0\0"[..], &[gain, 0, 0]].concat();
     let comment = format!("TITLE={title}");
@@ -41,7 +41,8 @@ fn count(bytes: &Bytes, what: &[u8]) -> usize {
     bytes.windows(what.len()).filter(|window| *window == what).count()
 }
 
-/// What a player and a browser get that came with the first song: of each piece the count of headers, and what changes with it.
+/// Plays `songs` to a player and a browser that both joined during the first song.
+/// Returns, for each listener, the number of headers and the format change in each chunk.
 async fn heard(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
     live.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
@@ -69,7 +70,7 @@ async fn heard(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     heard
 }
 
-/// Browsers fell silent with the second song.
+/// Browsers stop playing at the second chain.
 #[tokio::test]
 async fn browsers_are_sent_one_stream_and_players_each_songs() {
     let [player, browser] = heard(&[("Second", 0), ("Third", 0)]).await;
@@ -84,3 +85,5 @@ async fn what_a_decoder_may_not_go_on_with_begins_a_chunk_and_says_so() {
         assert_eq!(heard.len(), 3);
     }
 }
+
+//~ heard>received what>needle browsers_are_sent_one_stream_and_players_each_songs>browsers_receive_one_chain_and_players_one_per_song what_a_decoder_may_not_go_on_with_begins_a_chunk_and_says_so>decoder_setup_change_starts_a_flagged_chunk

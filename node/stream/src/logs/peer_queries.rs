@@ -1,4 +1,4 @@
-//! What the other nodes know of a mount. The front asks, the fabric answers; they meet here.
+//! The interface through which an origin queries other nodes about a mount. Replication implements it.
 
 use std::sync::Arc;
 
@@ -10,18 +10,21 @@ use super::LiveMount;
 /// Whether a new origin has all frames that the reachable nodes have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tail {
-    /// Its log is the longest.
+    /// No reachable node has a longer log than this node.
     Complete,
     /// Another node has frames that could not be fetched in time.
     Incomplete,
 }
 
-/// What the other nodes know of a mount. Each call has its own time limit.
+/// Queries to other nodes about a mount. Each call has its own timeout.
 #[async_trait::async_trait]
 pub trait Elsewhere: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn ask_holder(&self, node: NodeId, live: &LiveMount) -> HolderAnswer;
-    /// Ends former epochs for a claim (its epoch and priority), and fetches their frames that another node has and this one lacks. `former` is
-    /// the previous holder, which may well be dead.
+    /// Fences earlier epochs for a claim (its epoch and priority), and fetches those of their frames that only other
+    /// nodes have.
+    /// `former` is the previous holder, which may be dead.
     async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), former: Option<NodeId>) -> Tail;
 }
+
+//~ Elsewhere>PeerQueries ask_holder>query_holder

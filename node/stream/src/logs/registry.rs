@@ -17,7 +17,7 @@ use super::{
 };
 use crate::audio_connections::AudioConnections;
 
-const UNPOISONED: &str = "nothing panics while it holds the registry";
+const UNPOISONED: &str = "the mount registry lock is not poisoned";
 
 /// All mount logs of this node, by mount. Cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -33,7 +33,7 @@ pub struct OnAir {
     isolation: Isolation,
     replication: ReplicationState,
     connections: AudioConnections,
-    /// Each running source holds a clone of the inner one.
+    /// Each running source holds a clone of the inner `Arc`, so its reference count is the number of sources plus one.
     source_count: Arc<SourceCount>,
 }
 
@@ -41,28 +41,29 @@ pub struct OnAir {
 struct SourceCount(Arc<()>);
 
 impl OnAir {
-    /// By which silence is counted.
+    /// The clock that measures how long sources and mounts have been idle.
     #[must_use]
     pub fn clock(&self) -> &AwakeClock {
         &self.clock
     }
 
-    /// Who listens here, one by one.
+    /// The registry of this node's listeners.
     pub fn audience(&self) -> &Audience {
         &self.audience
     }
 
-    /// Tells that a mount has ended, or one with listeners was sealed: that is once a second, also while it is silent.
+    /// Notifies when a mount has ended or a mount with listeners was sealed. Seals happen once a second, even without
+    /// new frames.
     pub fn watch_sealed(&self) -> watch::Receiver<()> {
         self.sealed.subscribe()
     }
 
-    /// From the clock, after a turn in which that was so.
+    /// Wakes the receivers of [`Self::watch_sealed`].
     pub(crate) fn tell_sealed(&self) {
         self.sealed.send_replace(());
     }
 
-    /// What is remembered of each mount's last source.
+    /// Information about each mount's most recent source.
     #[must_use]
     pub fn shows(&self) -> &Shows {
         &self.shows
@@ -74,12 +75,13 @@ impl OnAir {
         &self.isolation
     }
 
-    /// How well this node's copies keep up.
+    /// How far this node's replicas lag behind.
     #[must_use]
     pub fn replication(&self) -> &ReplicationState {
         &self.replication
     }
 
+    /// The connections on which this node receives audio from other nodes.
     pub fn connections(&self) -> &AudioConnections {
         &self.connections
     }
@@ -99,11 +101,12 @@ impl OnAir {
         self.mounts.read().expect(UNPOISONED).get(name).cloned()
     }
 
-    /// The log of a mount as the catalog has it, made if need be. One of a mount of that name which was deleted ends.
+    /// Returns the log of a mount in the catalog, creating it if needed. Ends the log of a deleted mount with the same
+    /// name.
     #[must_use]
     pub fn open(&self, name: &MountName, catalog: &Catalog) -> Arc<LiveMount> {
         let created = catalog.created(name);
-        // One that is newer than the caller's catalog is right.
+        // If the log is newer than the caller's catalog, the catalog is stale and the log stays.
         let fits = |live: &Arc<LiveMount>| live.created() >= created;
         if let Some(live) = self.get(name).filter(fits) {
             return live;
@@ -123,7 +126,7 @@ impl OnAir {
         live
     }
 
-    /// A listener's place at a mount; who copies logs is told at once.
+    /// Adds a listener to a mount. The first listener wakes the replication reconciler.
     #[must_use]
     pub fn listen(&self, name: &MountName, catalog: &Catalog) -> Listening {
         let live = self.open(name, catalog);
@@ -134,7 +137,7 @@ impl OnAir {
         listening
     }
 
-    /// All of them.
+    /// A snapshot of all logs.
     #[must_use]
     pub fn all(&self) -> Vec<Arc<LiveMount>> {
         self.mounts.read().expect(UNPOISONED).values().cloned().collect()
@@ -146,13 +149,14 @@ impl OnAir {
         self.changed.subscribe()
     }
 
-    /// The mounts whose logs go on here, by a source or as copies: not those of which only a piece is left.
+    /// Watches the set of mounts whose logs are kept current here, by a source or by replication. Leftover logs are
+    /// excluded.
     #[must_use]
     pub fn watch_kept_up(&self) -> watch::Receiver<BTreeSet<MountName>> {
         self.kept_up.subscribe()
     }
 
-    /// Takes in whose logs go on here; from who copies them.
+    /// Sets the mounts whose logs are kept current here. Called by the replication reconciler.
     pub fn set_kept_up(&self, mounts: BTreeSet<MountName>) {
         self.kept_up.send_if_modified(|known| {
             let differs = *known != mounts;
@@ -163,7 +167,8 @@ impl OnAir {
         });
     }
 
-    /// Takes in how many hear each mount beside this node's own listeners, by way of what is fed from its logs.
+    /// Sets each mount's number of indirect listeners: those served by something that this node feeds, such as the
+    /// local Icecast.
     pub fn set_heard_beside(&self, mounts: BTreeMap<MountName, u32>) {
         let known = std::mem::replace(&mut *self.heard_beside.write().expect(UNPOISONED), mounts.clone());
         if !known.keys().eq(mounts.keys()) {
@@ -171,20 +176,20 @@ impl OnAir {
         }
     }
 
-    /// How many hear a mount beside this node's own listeners.
+    /// The number of a mount's indirect listeners. See [`Self::set_indirect_listeners`].
     #[must_use]
     pub fn heard_beside(&self, name: &MountName) -> u32 {
         self.heard_beside.read().expect(UNPOISONED).get(name).copied().unwrap_or(0)
     }
 
-    /// Whether somebody hears a mount here, or waits for it.
+    /// Whether the mount has direct or indirect listeners on this node, including those that wait for audio.
     #[must_use]
     pub fn is_heard(&self, name: &MountName) -> bool {
         let has_listener = self.get(name).is_some_and(|live| live.listeners() > 0);
         has_listener || self.heard_beside(name) > 0
     }
 
-    /// Mounts with listeners here.
+    /// The mounts that have direct or indirect listeners on this node.
     #[must_use]
     pub fn with_listeners(&self) -> BTreeSet<MountName> {
         let mut heard: BTreeSet<_> = self.heard_beside.read().expect(UNPOISONED).keys().cloned().collect();
@@ -192,14 +197,14 @@ impl OnAir {
         heard
     }
 
-    /// Forgets a log that cannot be continued, and disconnects its listeners.
+    /// Removes a log that cannot be continued, and disconnects its listeners.
     pub fn discard(&self, live: &Arc<LiveMount>) {
         live.end();
         self.remove(live);
         self.tell_sealed();
     }
 
-    /// What this node reports of its logs.
+    /// The mount entries of this node's load report.
     #[must_use]
     pub fn loads(&self) -> BTreeMap<MountName, MountLoad> {
         let load = |live: &Arc<LiveMount>| {
@@ -210,7 +215,7 @@ impl OnAir {
         self.all().iter().map(load).collect()
     }
 
-    /// Forgets a log, unless another has taken its place.
+    /// Removes a log, unless another log has replaced it.
     pub fn remove(&self, live: &Arc<LiveMount>) {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
         if mounts.get(live.name()).is_some_and(|known| Arc::ptr_eq(known, live)) {
@@ -219,11 +224,12 @@ impl OnAir {
         self.changed.send_replace(());
     }
 
-    /// Forgets a log that nobody has but the caller. A source or listener that found it a moment ago and is not counted
-    /// yet would be on air where nobody hears it.
+    /// Removes a log only if the caller holds the last reference to it, and returns whether it did.
+    /// Otherwise a source or listener that has just looked up the log, and is not counted yet, would use an orphaned
+    /// log.
     pub fn remove_unused(&self, live: &Arc<LiveMount>) -> bool {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
-        // This map's and the caller's; nobody gets another while the map is locked.
+        // One reference is the map's and one is the caller's. No new one can be taken while the map is locked.
         let unused = Arc::strong_count(live) <= 2;
         if unused {
             mounts.remove(live.name());
@@ -259,14 +265,14 @@ mod tests {
         let present = on_air.open(&name, &catalog(9));
         assert!(!Arc::ptr_eq(&former, &present));
         assert!(Arc::ptr_eq(&present, &on_air.open(&name, &catalog(9))));
-        assert!(Arc::ptr_eq(&present, &on_air.open(&name, &catalog(3))), "from who has not heard yet");
+        assert!(Arc::ptr_eq(&present, &on_air.open(&name, &catalog(3))), "a stale catalog does not replace the log");
         on_air.remove(&former);
         assert!(on_air.get(&name).is_some());
     }
 
-    /// All other tests count on it, and `scripts/test` has it by a flag of its own.
+    /// All other tests rely on lock-order checking, which `scripts/test` enables with a separate flag.
     #[test]
-    #[cfg_attr(not(any(debug_assertions, tokio_unstable)), ignore = "a release does not look")]
+    #[cfg_attr(not(any(debug_assertions, tokio_unstable)), ignore = "release builds do not check lock order")]
     #[should_panic(expected = "cycle")]
     fn locks_that_are_taken_in_two_orders_are_seen() {
         let (one, other) = (RwLock::new(()), RwLock::new(()));
@@ -274,3 +280,5 @@ mod tests {
         drop((other.write(), one.write()));
     }
 }
+
+//~ OnAir>MountLogs on_air>logs kept_up>maintained watch_kept_up>watch_maintained set_kept_up>set_maintained heard_beside>indirect_listeners set_heard_beside>set_indirect_listeners is_heard>has_listeners heard>names tell_sealed>notify_sealed turned>unused a_log_that_somebody_has_just_found_is_not_forgotten>referenced_log_is_not_removed a_mount_that_was_made_anew_has_a_log_of_its_own>recreated_mount_gets_a_new_log locks_that_are_taken_in_two_orders_are_seen>lock_order_inversion_is_detected

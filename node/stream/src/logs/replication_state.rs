@@ -1,4 +1,4 @@
-//! How well this node's copies keep up, for its load report.
+//! Tracks how far this node's replicas lag behind, for its load report.
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
@@ -19,23 +19,23 @@ struct State {
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Phase {
-    /// The node has started, or is isolated.
+    /// The node has just started, or is isolated.
     #[default]
     Away,
     CatchingUp(Instant),
     Current,
 }
 
-/// Clones share the state.
+/// This node's catch-up phase and its replication lag per upstream. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct ReplicationState(Arc<Mutex<State>>);
 
 impl ReplicationState {
     fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
-        f(&mut self.0.lock().expect("nothing panics while it holds the replication state"))
+        f(&mut self.0.lock().expect("the replication state lock is not poisoned"))
     }
 
-    /// By upstream node, the worst lag of the copies that come from it, in milliseconds.
+    /// For each upstream node, the worst lag among the logs copied from it, in milliseconds.
     #[must_use]
     pub fn lag_ms(&self) -> BTreeMap<NodeId, u32> {
         self.with(|state| state.lag_ms.clone())
@@ -47,12 +47,12 @@ impl ReplicationState {
 }
 
 impl OnAir {
-    /// Whether the node has started or is back from a partition, and still lacks the live edge of a mount that it follows. Call it
-    /// once a second, from when the catalog is current.
+    /// Whether the node, after a start or a partition, still lacks the live edge of a mount that it follows.
+    /// Call this once a second, starting when the catalog is current.
     #[must_use]
     pub fn is_catching_up(&self, view: &ClusterView, catalog: &Catalog) -> bool {
         let (phase, is_behind) = match self.replication().with(|state| state.phase) {
-            // An isolated node is judged by the mounts that are starved there.
+            // An isolated node reports its starved mounts instead.
             _ if self.isolation().is_isolated() => (Phase::Away, false),
             Phase::Current => return false,
             Phase::Away => self.judge(view, catalog, Instant::now()),
@@ -72,3 +72,5 @@ impl OnAir {
         }
     }
 }
+
+//~ judge>evaluate

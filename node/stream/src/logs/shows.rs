@@ -1,4 +1,4 @@
-//! What every node remembers of each mount's last source, beyond its claim and its log.
+//! Information about each mount's most recent source that is in neither its claim nor its log. Every node keeps it.
 
 use std::{
     collections::BTreeMap,
@@ -14,23 +14,24 @@ use autoradio_watched::Watched;
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 
-/// How long the status says why a source was refused: time enough to go and look.
+/// How long the status shows why a source was refused. Long enough for an operator to check.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(300);
-/// How many of those a load report carries.
+/// Maximum number of refusals in a load report.
 const REFUSALS_MAX: usize = 16;
 /// How many relay failures a load report carries, and how long each may be. The report goes to every node each second.
 const RELAY_FAILURES_MAX: usize = 32;
 const RELAY_FAILURE_CHARS_MAX: usize = 400;
-const UNPOISONED: &str = "nothing panics while it holds the shows";
+const UNPOISONED: &str = "the show table lock is not poisoned";
 
-/// The time in which one encoder has a mount, over however many connections.
+/// The period during which one encoder holds a mount, across reconnections.
 #[derive(Debug, Default)]
 struct Show {
-    /// The epochs of its last claim but one (0 for none), and of its last.
+    /// The epochs of the show's previous claim (0 for none) and of its latest claim.
     epochs: (u64, u64),
-    /// Dj, program, and the name that it gives the stream. Not the address, which is another after a line was lost.
+    /// Identifies the encoder by DJ, user agent and stream name. The address is left out, because it can change on
+    /// reconnection.
     encoder: (String, String, Option<String>),
-    /// Whether it is known that another one was before.
+    /// Whether this node saw a different show before this one.
     follows_another: bool,
     title: Option<Title>,
     listener_peak: u64,
@@ -48,7 +49,7 @@ struct RelayFailure {
     at: Instant,
 }
 
-/// Each mount's last show. Cheap to clone.
+/// Each mount's most recent show: the period during which one encoder holds the mount. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Shows {
     shows: Arc<Mutex<BTreeMap<MountName, Show>>>,
@@ -60,7 +61,7 @@ impl Shows {
         f(self.shows.lock().expect(UNPOISONED).entry(mount.clone()).or_default())
     }
 
-    /// Takes in a source's claim.
+    /// Records a source's claim. A claim by a different encoder starts a new show.
     pub fn claimed(&self, mount: &MountName, epoch: u64, origin: &Origin) {
         self.with(mount, |show| {
             if epoch <= show.epochs.1 || origin.is_fallback() {
@@ -76,7 +77,7 @@ impl Shows {
         });
     }
 
-    /// Takes in how many listen, and the title of an epoch whose frames come in.
+    /// Records a mount's listener count and, if it is live, its current epoch and title.
     pub fn heard(&self, mount: &MountName, listeners: u64, title: Option<(u64, &Title)>) {
         self.with(mount, |show| {
             show.listener_peak = show.listener_peak.max(listeners);
@@ -87,8 +88,9 @@ impl Shows {
         });
     }
 
-    /// The title that the source which claimed last begins with, after frames of `logged`, which may be those of a fallback; `None`
-    /// where the log's stays.
+    /// The title with which the latest claim's source starts. `logged` is the epoch of the log's last frames, which may
+    /// be a fallback's.
+    /// Returns `None` to keep the log's current title.
     pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
         self.with(mount, |show| match show.epochs.0 {
             before if before == logged => None,
@@ -105,7 +107,7 @@ impl Shows {
         });
     }
 
-    /// Records why all URLs of a relay failed, or with `None` that one works.
+    /// Records why all URLs of a relay failed. `None` clears the failure.
     pub fn set_relay_failure(&self, mount: &MountName, relay: &Relay, reason: Option<&str>) {
         let failure = reason.map(|reason| RelayFailure {
             relay: relay.clone(),
@@ -115,7 +117,8 @@ impl Shows {
         self.with(mount, |show| show.relay_failure = failure);
     }
 
-    /// The recent failures of relays on this node. That of an on-demand relay outlasts the listener who caused the attempt.
+    /// Recent relay failures on this node. An on-demand relay's failure is kept after the listener who triggered it has
+    /// left.
     #[must_use]
     pub fn relay_failures(&self) -> BTreeMap<MountName, String> {
         let recent = |(mount, show): (&MountName, &Show)| {
@@ -135,12 +138,12 @@ impl Shows {
         self.change_times.value()
     }
 
-    /// Nobody could play what a source sent.
+    /// Records why a source was refused for sending an unplayable stream.
     pub fn refuse(&self, mount: &MountName, why: String) {
         self.with(mount, |show| show.refused = Some((why, Instant::now())));
     }
 
-    /// Why sources were refused here lately, unless their mounts have been heard since.
+    /// The reasons for recent source refusals on this node, except for mounts that have been live since.
     #[must_use]
     pub fn refused(&self) -> BTreeMap<MountName, String> {
         let lately = |(mount, show): (&MountName, &Show)| {
@@ -150,7 +153,7 @@ impl Shows {
         self.shows.lock().expect(UNPOISONED).iter().filter_map(lately).take(REFUSALS_MAX).collect()
     }
 
-    /// The most listeners that the show had in the cluster while this node ran.
+    /// The show's peak listener count across the cluster, as observed since this node started.
     #[must_use]
     pub fn listener_peak(&self, mount: &MountName) -> u64 {
         self.shows.lock().expect(UNPOISONED).get(mount).map_or(0, |show| show.listener_peak)
@@ -168,7 +171,7 @@ mod tests {
             shows.claimed(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
             shows.first_title(&mount, logged)
         };
-        assert_eq!(begins(2, "butt", 1), None, "a node that has just started does not know whose it is");
+        assert_eq!(begins(2, "butt", 1), None, "a node that has just started cannot tell whose title the log has");
         shows.heard(&mount, 1, Some((2, &"Own".into())));
         assert_eq!(begins(3, "butt", 2), None);
         assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
@@ -190,3 +193,5 @@ mod tests {
         assert!(shows.relay_failures().is_empty());
     }
 }
+
+//~ REFUSAL_SHOWN>REFUSAL_TTL claimed>record_claim heard>record_load refuse>record_refusal refused#5>refusals why>reason lately>recent an_encoder_wears_its_own_title_and_no_other>encoder_keeps_its_own_title_and_inherits_none

@@ -1,4 +1,4 @@
-//! The compact form of a subscription's batches. It leaves out what follows from the previous frame or batch.
+//! The compact encoding of frame batches. It omits fields that can be derived from the previous frame or batch.
 //!
 //! In the plain form each frame carries about 20 bytes of fields, a fifth of an MP3 frame at 32 kbit/s.
 
@@ -8,7 +8,7 @@ use tonic::Status;
 /// Frames in one run. A batch is cut at this many, so that a run cannot make its receiver allocate without bound.
 pub(super) const RUN_FRAMES_MAX: usize = 4_096;
 
-/// One end of a subscription: what it knows of the epoch of the previous batch.
+/// The encoder or decoder state of one subscription: the previous batch's epoch and that epoch's properties.
 #[derive(Debug, Default)]
 pub(super) struct Compact {
     epoch: u64,
@@ -16,7 +16,7 @@ pub(super) struct Compact {
     continues: Option<Position>,
 }
 
-/// The values without the repetitions of the last one.
+/// Collects the values and drops trailing repetitions of the last one.
 fn trimmed(values: impl Iterator<Item = u32>) -> Vec<u32> {
     let mut values: Vec<_> = values.collect();
     while matches!(values[..], [.., before, last] if before == last) {
@@ -51,7 +51,7 @@ impl Compact {
         batch
     }
 
-    /// Restores the plain form. A batch that is plain already, as from an earlier release, stays as it is.
+    /// Restores the plain form. A plain batch, such as one from an earlier release, is returned unchanged.
     pub(super) fn unpack(&mut self, mut batch: FrameBatch) -> Result<FrameBatch, Status> {
         let Some(mut run) = batch.run.take() else { return Ok(batch) };
         if run.epoch == 0 {
@@ -132,3 +132,5 @@ mod tests {
         }
     }
 }
+
+//~ batches_come_back_as_they_were>batches_round_trip

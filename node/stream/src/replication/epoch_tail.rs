@@ -1,4 +1,5 @@
-//! What a node asks of the others before it begins an epoch: the state of the holder's source, and the end of the mount's log.
+//! The queries that a node makes before it begins an epoch: the state of the claim holder's source, and the end of the
+//! mount's log.
 //!
 //! A new epoch must continue the longest log. If it began earlier, `radioctl send` would send frames again that the listeners of
 //! other nodes have heard.
@@ -29,9 +30,10 @@ use crate::{
     logs::{Elsewhere, LiveMount, Tail},
 };
 
-/// The first and the longest wait before a request is repeated after its connection broke.
+/// The initial and maximum backoff before a request is retried after its connection broke.
 const RETRY_EVERY: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
-/// From a node that is further away, an empty log is not filled from its start: 40 s of audio can take 10 s on a lossy link.
+/// An empty log is filled from the start only from nodes within this round-trip time. 40 s of audio can take 10 s on a
+/// lossy link.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
 /// A request that a source waits for is sent on both connections, so that one lost packet does not delay the response.
 const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
@@ -64,7 +66,7 @@ impl Elsewhere for Fabric {
                 timeout(timeouts::fetch(ctx.peers.round_trip(node)), until_fetched(live, end)).await;
             Some(end)
         };
-        // The fetch begins with the first response, while a dead holder is still waited for.
+        // Start fetching at the first response, without waiting for the request to a dead holder to time out.
         let end = tokio::select! {
             end = fetched => end,
             never = keep_fetching(ctx, live, &longest) => match never {},
@@ -93,13 +95,13 @@ fn others(ctx: &Context) -> Vec<NodeId> {
 
 /// Why a node has not responded with the end of its log.
 enum NoHead {
-    /// It is no member, or nothing listens on its port.
+    /// The node is not a member, or it refused the connection.
     Ended,
     /// The request timed out, or its connection broke.
     Unreachable,
 }
 
-/// The first response on either lane.
+/// Sends the request on both lanes and returns the first response.
 async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, NoHead> {
     let mut requests = Vec::new();
     for lane in BOTH_LANES {
@@ -155,8 +157,8 @@ async fn find_longest(
         };
         let has_log = reply.newest.is_some();
         note(node, reply);
-        // A holder that does not respond may feed this node until it has learnt of the claim. The second response is timed to
-        // arrive when the wait for the holder ends.
+        // An unresponsive holder may keep feeding `node` until it learns of the claim, so query `node` again.
+        // The second response is timed to arrive when the wait for the holder ends.
         let Some(former) = former.filter(|_| has_log) else { return };
         let again = began + timeouts::suspect(ctx.peers.round_trip(former)).saturating_sub(round_trip);
         let ask_again = async {
@@ -196,7 +198,7 @@ async fn until_fetched(live: &LiveMount, end: Position) {
     while lacks(live, end) && appends.changed().await.is_ok() {}
 }
 
-/// Fetches from the node with the longest log, whenever that is longer than this one.
+/// Fetches frames from the node with the longest log whenever that log is longer than this node's.
 async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) -> Infallible {
     let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_EVERY.0, RETRY_EVERY.1));
     loop {
@@ -222,3 +224,5 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
     }
     Ok(())
 }
+
+//~ RETRY_EVERY>RETRY_BACKOFF NoHead>HeadError ask>query ask_again>query_again

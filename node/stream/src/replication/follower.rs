@@ -1,4 +1,5 @@
-//! One log that this node copies: its subscription, and when that changes. [`UpstreamChoice`] and the tree decide where to.
+//! Manages the subscription for one replicated log. [`UpstreamChoice`] and the distribution tree choose the upstream
+//! node.
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -20,20 +21,20 @@ use tonic::{Code, Status};
 use super::{history, reconciler::millis, replicate};
 use crate::{audio_connections::Share, context::Context, logs::LiveMount};
 
-/// Frames of a working source arrive at least this often, besides the time that each plays.
+/// The longest normal interval between a working source's frames, in addition to the duration of one frame.
 const ARRIVING_WITHIN: Duration = Duration::from_millis(400);
-/// A shorter silence is not examined.
+/// A subscription is checked for a stall only after this long without frames.
 const SILENCE_MIN: Duration = Duration::from_millis(500);
-/// The bit rate that is planned for while a mount's is unknown.
+/// The bit rate assumed for a mount whose rate is unknown.
 const USUAL_BITS_PER_S: u64 = 128_000;
 
-/// The tasks that copy, one for each subscription.
+/// The replication tasks, one per subscription.
 pub(super) struct Subscriptions {
     tasks: JoinSet<(MountName, Status)>,
     history_turns: Arc<Semaphore>,
 }
 
-/// A subscription that has ended by itself.
+/// A subscription whose task has ended without being aborted.
 pub(super) struct Ended {
     pub(super) mount: MountName,
     task: Id,
@@ -58,7 +59,7 @@ impl Ended {
 }
 
 impl Subscriptions {
-    /// `None` while there is no task.
+    /// Waits for a subscription to end. Returns `None` if there are no tasks.
     pub(super) async fn next_ended(&mut self) -> Option<Ended> {
         loop {
             if let Some(ended) = Ended::of(self.tasks.join_next_with_id().await?) {
@@ -72,18 +73,18 @@ impl Subscriptions {
     }
 }
 
-/// One round over all followers.
+/// The state of one reconciler pass over all followers.
 pub(super) struct Pass<'a> {
     ctx: &'a Context,
     view: &'a ClusterView,
     now_ms: u64,
     subscriptions: &'a mut Subscriptions,
     topology: OnceCell<Topology<'a>>,
-    /// Whether any claim has changed since the last round.
+    /// Whether any claim has changed since the last pass.
     pub(super) claims_changed: bool,
     /// Whether a follower is waiting to retry an upstream that has just failed.
     pub(super) must_retry: bool,
-    /// By upstream, the worst lag that a review has found.
+    /// For each upstream, the worst lag found in this pass's reviews.
     pub(super) lag_ms: BTreeMap<NodeId, u32>,
 }
 
@@ -111,7 +112,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// A copy that is kept up until this is dropped.
+/// Replicates one log until it is dropped.
 pub(super) struct Follower {
     live: Arc<LiveMount>,
     /// When the copy was last wanted.
@@ -120,15 +121,16 @@ pub(super) struct Follower {
     subscription: Option<Subscription>,
     /// The claim by which the upstream was chosen.
     claim: Option<Claim>,
-    /// Whether a newer claim is being passed over. See [`will_be_contested`].
+    /// Whether a newer claim is being ignored. See [`will_be_contested`].
     is_contested: bool,
-    /// The parent in the tree, as last computed. `None` without a living origin.
+    /// This node's parent in the distribution tree, as last computed. `None` if the mount has no origin that is alive.
     parent: Option<NodeId>,
-    /// The end of the log, if that was old and unused when copying began. No listener is in the middle of it.
+    /// The end of the log, if the log was stale and unused when replication began. No listener needs the frames that
+    /// follow it.
     stale_end: Option<Position>,
     /// When a subscription last failed.
     failed_ms: Option<u64>,
-    /// How far other logs went at the last review.
+    /// The newest position that other nodes had reported at the last review.
     reported_end: Option<Position>,
 }
 
@@ -172,7 +174,7 @@ impl Follower {
         let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == ended.task) else { return };
         tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
         let code = ended.status.code();
-        // These concern the mount. Anything else concerns the connection.
+        // These codes concern only the mount. Any other code indicates a bad connection.
         if !matches!(code, Code::NotFound | Code::Aborted | Code::OutOfRange) {
             subscription.share.retire();
         }
@@ -186,7 +188,7 @@ impl Follower {
         }
     }
 
-    /// Changes the subscription if there is a reason. A review also looks for a better parent or connection.
+    /// Replaces the subscription if needed. With `is_review`, also checks for a better parent or connection.
     pub(super) fn steer(&mut self, pass: &mut Pass<'_>, is_review: bool) {
         let live = self.live.clone();
         // Nearly every call ends here.
@@ -236,7 +238,8 @@ impl Follower {
     }
 
     fn review(&mut self, pass: &mut Pass<'_>, copy: &CopyState<'_>) {
-        // Frames may come all the time and still be late: what others had at the last review must be here by now.
+        // A steady flow of frames can still be late. The frames that other nodes had at the last review must have
+        // arrived by now.
         self.live.catch_up(std::mem::replace(&mut self.reported_end, self.live.reported_end(copy.view)));
         let Some(subscription) = &mut self.subscription else { return };
         let node = subscription.node;
@@ -299,7 +302,7 @@ fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -
     let log = copy.view.loads.get(&subscription.node).and_then(|heard| heard.load.mounts.get(copy.mount));
     let Some(log) = log.filter(|log| (log.epoch, log.seq) > copy.newest) else { return 0 };
     let lag_ms = if log.epoch == copy.newest.0 {
-        // Less one frame, because a report can overtake it.
+        // Subtract one frame, because a report can overtake the frame that it mentions.
         (log.seq - copy.newest.1 - 1).saturating_mul(millis(live.player_buffer(None).frame))
     } else {
         live.silent_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms)
@@ -307,11 +310,14 @@ fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -
     u32::try_from(lag_ms).unwrap_or(u32::MAX)
 }
 
-/// Whether a new claim has a lower priority than the source whose frames still arrive. It comes from the other side of a partition,
-/// and that source is about to take the mount back.
+/// Whether a new claim has a lower priority than the source whose frames are still arriving. Such a claim comes from
+/// the other
+/// side of a partition, and the current source is about to take the mount back.
 fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
     let frame = live.player_buffer(None).frame;
     new.origin.priority < followed.origin.priority
         && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
         && live.silent_for().is_some_and(|silent| silent < ARRIVING_WITHIN + frame)
 }
+
+//~ ARRIVING_WITHIN>FRAME_INTERVAL_MAX SILENCE_MIN>STALL_MIN USUAL_BITS_PER_S>DEFAULT_BITS_PER_S Ended>EndedSubscription history_turns>history_permits turns>permits heard>report wanted>last_wanted steer>update

@@ -11,11 +11,12 @@ use tokio::time::{Instant, timeout};
 
 use crate::{context::Context, logs::LiveMount};
 
-/// How long a subscriber waits for a merge epoch: a claim, and one Ogg page.
+/// How long a subscriber waits for a merge epoch. It covers one claim and one Ogg page.
 const MERGE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The position after which a subscriber is sent frames. That is its own newest, unless it has played another programme since
-/// the logs forked: it must not be sent the audio of that time as well. Waits until this log has audio that the subscriber lacks.
+/// Finds the position after which a subscriber is sent frames. Normally that is the subscriber's newest frame.
+/// If the subscriber has played another programme since the logs forked, this log's audio for that period is skipped.
+/// Waits until this log has audio that the subscriber lacks.
 pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_lead_us: i64) -> Position {
     let (began, mut appends) = (Instant::now(), live.appends());
     let subscriber_lead_us = || subscriber_lead_us.saturating_sub(micros(began.elapsed()));
@@ -74,20 +75,21 @@ async fn next_merge_point(live: &LiveMount, known: Option<Position>) -> Option<P
     }
 }
 
-/// Whether a batch that begins with `first` does not follow the end of this log.
+/// Whether a batch that begins with `first` fails to continue the end of this log.
 pub(super) fn has_forked(log: &MountLog, start: &EpochStart, first: Position) -> bool {
     log.newest().is_some_and(|newest| newest.epoch < first.epoch && (first.seq > 0 || start.continues != Some(newest)))
 }
 
-/// Whether this log cannot take a batch, because its frames need headers that this log has replaced by others since the fork.
+/// Whether a batch is unusable because its frames need headers that this log has replaced since the fork.
 pub(super) fn has_other_headers(log: &MountLog, start: &EpochStart, needed: Option<&Frame>) -> bool {
     let (Some(newest), Some(needed)) = (log.newest(), needed) else { return false };
     let begins_chain = start.continues.is_none() && Container::of_mime(&start.content_type) == Container::Ogg;
     !begins_chain && needed.position <= newest && log.header_for(newest).is_none_or(|own| own.data != needed.data)
 }
 
-/// Inserts silence for the time between the end of this log and the other side's epoch, which begins at `start_lead_us`. Only this
-/// node's listeners lack it, so it gets an epoch of this node's own.
+/// Inserts silence between the end of this log and the epoch from the other side of a partition, which begins at
+/// `start_lead_us`.
+/// Only this node's listeners have that gap, so the silence gets an epoch chosen by this node.
 pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
@@ -113,3 +115,5 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart,
     }
     Some(())
 }
+
+//~ lacked>missing lacked_time>missing_time

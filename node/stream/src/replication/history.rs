@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{context::Context, logs::LiveMount};
 
-/// Mounts whose history is fetched at a time while nobody waits for it, so that it leaves the link to the live audio.
+/// Maximum number of concurrent background fetches, so that they leave bandwidth for live audio.
 pub(super) const CONCURRENT_MAX: usize = 2;
 /// After this long, the live audio has replaced half of what is being fetched.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -85,3 +85,5 @@ fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, 
     }
     Ok(false)
 }
+
+//~ RETRY_AFTER>RETRY_DELAY turns>permits turn>permit _turn>_permit

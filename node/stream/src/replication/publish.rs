@@ -1,4 +1,4 @@
-//! The sending end of a subscription: where it starts, and the batches that it is sent.
+//! The sending end of a subscription: finds the start position and builds the batches.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -15,29 +15,30 @@ use super::{
 };
 use crate::logs::{LiveMount, Subscriber};
 
-/// Audio in one batch. It is small enough that a subscriber on a slow link sees progress well within its stall timeout.
+/// Bytes of audio per batch. Small enough that a subscriber on a slow link sees progress well within its stall timeout.
 const BATCH_BYTES: usize = 16 * 1024;
 /// A new copy gets this much more than a listener's burst, which ends at the last chunk rather than the last frame.
 const BURST_MARGIN: Duration = Duration::from_secs(1);
-/// A subscriber that may skip is sent a shorter backlog whole, because fetching its history again would cost more.
+/// A backlog up to this length is sent in full even if the subscriber may skip, because refetching its history would
+/// cost more.
 const BACKLOG_MAX: Duration = Duration::from_secs(20);
 
-/// What one subscriber is sent next.
+/// Produces the batches for one subscriber.
 pub(super) struct Publisher {
     subscriber: Subscriber,
     appends: watch::Receiver<u64>,
     after: Option<Position>,
     before: Option<Position>,
-    /// Whether the next batch must bring the headers and the title.
+    /// Whether the next batch must include the headers and the title.
     is_first: bool,
     has_skipped: bool,
     compact: Option<Compact>,
-    /// Batches of one read, which has one for each epoch.
+    /// The unsent batches of the last read. A read produces one batch per epoch.
     queued: VecDeque<FrameBatch>,
 }
 
 impl Publisher {
-    /// Finds where the subscription starts. That may take a merge epoch, or this node's own older frames.
+    /// Finds where the subscription starts. May wait for a merge epoch, or for this node to fetch its own older frames.
     pub(super) async fn start(
         subscriber: Subscriber,
         request: &SubscribeRequest,
@@ -67,7 +68,7 @@ impl Publisher {
         })
     }
 
-    /// Waits for the next batch; `None` at the end that the subscriber has asked for.
+    /// Waits for the next batch. Returns `None` at the end of the requested range.
     pub(super) async fn next(&mut self) -> Result<Option<FrameBatch>, Status> {
         loop {
             if let Some(batch) = self.queued.pop_front() {
@@ -86,10 +87,11 @@ impl Publisher {
 
     fn read(&mut self) -> Result<(), LogError> {
         let live = self.subscriber.live();
-        // Under one lock: what the frames need must not be forgotten before it is read.
+        // Hold one lock throughout, so that the frames' headers and marks cannot be evicted before they are read.
         live.with_log(|log| {
             let mut frames = match log.after(self.after, BATCH_BYTES) {
-                // Too far back: from the oldest, which the subscriber sees by the gap, and with its headers.
+                // The position was evicted. Restart at the oldest frame and resend the headers. The subscriber detects
+                // the gap.
                 Err(LogError::Fallen { .. }) => {
                     self.is_first = true;
                     log.after(None, BATCH_BYTES)
@@ -119,7 +121,7 @@ impl Publisher {
     }
 }
 
-/// The position after which a subscriber gets one burst, if that leaves out frames that it lacks.
+/// The position one burst before the live edge, or `None` if starting there would skip nothing worth skipping.
 async fn live_edge(
     live: &LiveMount,
     after: Option<Position>,
@@ -145,7 +147,7 @@ async fn live_edge(
     })
 }
 
-/// A batch of frames of one epoch.
+/// Builds a batch from frames of one epoch.
 fn batch(log: &MountLog, frames: &[Frame], is_first: bool) -> FrameBatch {
     let position = |frame: Option<&Frame>| frame.map(|frame| frame.position).unwrap_or_default();
     let (first, last) = (position(frames.first()), position(frames.last()));

@@ -21,11 +21,11 @@ use crate::context::Context;
 const REVIEW_EVERY: Duration = Duration::from_secs(2);
 /// How often copies that receive nothing are checked.
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// How soon a copy without an upstream tries again.
+/// Delay before a follower without an upstream retries.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
-/// A log is copied for this long after it was last wanted. Its children find another parent meanwhile.
+/// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
-/// A smaller lag is not reported, because load reports are not more exact.
+/// A smaller lag is not reported, because it is below the precision of load reports.
 const LAG_MS_MIN: u32 = 500;
 
 pub(crate) fn start(context: &Context) {
@@ -82,13 +82,14 @@ fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<Mo
     let (view, now) = (ctx.view.now(), Instant::now());
     followed.update(&view);
     let mut needed = ctx.on_air.with_listeners();
-    // A waiting source takes over by the playout clock, which comes with the frames.
+    // A waiting source needs the playout clock to take over, and that clock is replicated with the frames.
     needed.extend(ctx.on_air.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
     let desired = followed.desired_logs(&view, &needed);
     for name in desired.iter().filter(|name| !followers.contains_key(*name)) {
         drop(ctx.on_air.open(name, &ctx.raft.catalog()));
     }
-    // The logs that go on here. Of a mount that another node sends and this one does not copy, only a remainder is left.
+    // The logs that are kept current here. A log is only a leftover if another node is the origin and this node does
+    // not follow it.
     let (mut kept_up, mut before) = (BTreeSet::new(), std::mem::take(followers));
     for live in ctx.on_air.all() {
         let (name, has_source) = (live.name(), live.source().is_some());
@@ -115,3 +116,5 @@ fn reconcile(ctx: &Context, followed: &mut Followed, followers: &mut BTreeMap<Mo
     }
     ctx.on_air.set_kept_up(kept_up);
 }
+
+//~ REVIEW_EVERY>REVIEW_INTERVAL POLL_EVERY>POLL_INTERVAL RETRY_EVERY>RETRY_DELAY kept_up>maintained

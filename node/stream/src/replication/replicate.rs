@@ -1,7 +1,8 @@
 //! The receiving end of a subscription.
 //!
-//! A log is a sequence by position, so copying means reading on from the last position, at whichever node. An older epoch's end is
-//! never skipped: a new epoch's frames stand behind it in the upstream's log, and the new origin fetched that end before it began.
+//! A log is ordered by position, so a subscriber can resume from its last position at any node. The end of an older
+//! epoch is never
+//! skipped: the new origin fetches it before starting, and it precedes the new epoch's frames in the upstream's log.
 //! Frames of an older epoch are rejected only once the first frame of a newer one has arrived.
 
 use std::{sync::Arc, time::Duration};
@@ -20,7 +21,8 @@ use super::{
 };
 use crate::{context::Context, logs::LiveMount};
 
-/// For opening a subscription on a LAN. It may need a new connection, and TCP repeats a lost SYN after a second.
+/// Timeout for opening a subscription on a LAN. Opening may need a new connection, and TCP resends a lost SYN after one
+/// second.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request for everything after this node's newest frame.
@@ -42,8 +44,8 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    /// Subscribes at `node` to what follows this node's newest frame, on a connection that is open already if there is one.
-    /// Unless it `is_tail`, it may start at the live edge.
+    /// Subscribes at `node` to the frames after this node's newest. Reuses an open connection if there is one.
+    /// Unless `is_tail` is set, the upstream may skip to the live edge.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
         let client =
             ctx.on_air.connections().open_client(node).map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
@@ -68,7 +70,7 @@ impl Feed {
     }
 }
 
-/// Copies from one node. Returns why that has ended.
+/// Replicates from one node until the subscription ends, and returns the reason.
 pub(super) async fn copy(
     ctx: &Context,
     live: &Arc<LiveMount>,
@@ -85,7 +87,7 @@ pub(super) async fn copy(
     copied.await.unwrap_or_else(|status| status)
 }
 
-/// Takes a batch into the log.
+/// Appends a received batch to the log.
 pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> Result<(), Status> {
     let unusable = |error: LogError| Status::aborted(error.to_string());
     ctx.metrics.fabric_received_bytes_total.inc_by(sound_bytes(&batch));
@@ -115,19 +117,19 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         );
     }
     match live.begin_epoch(start) {
-        // Frames that are here already, from an epoch that is over.
+        // These are duplicates from an epoch that has ended.
         Err(LogError::StaleEpoch { .. }) => return Ok(()),
         other => other.map_err(unusable)?,
     }
-    // Before the frames: who is woken by them must know that they are old.
+    // Record the remote end before appending, so that listeners woken by these frames know that the log is behind.
     if live.catching_up() || !live.live() {
-        // The stream has gone on while this batch waited behind others, and the upstream's log may be old itself.
+        // The stream advanced while this batch was queued, and the upstream's own log may be behind.
         live.catch_up(live.reported_end(&ctx.view.now()));
     }
     live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
     live.prepare(header, batch.title).map_err(unusable)?;
     let settings = ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
-    // `radioctl send` promises that nothing is lost.
+    // Never skip the audio of `radioctl send`, which guarantees lossless delivery.
     if batch.progress.is_empty() || batch.is_fallback {
         live.expect_backlog(settings.as_deref(), Duration::from_micros(first.duration_us.into()));
     }
@@ -141,7 +143,7 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
     }
     live.skip_backlog(settings.as_deref());
     if lost > 0 {
-        tracing::warn!(mount = %live.name(), lost, "frames that no node keeps any more were passed over");
+        tracing::warn!(mount = %live.name(), lost, "skipped frames that no node has any more");
         ctx.metrics.frames_lost_total.inc_by(lost);
     }
     match appended {
@@ -149,3 +151,5 @@ pub(super) fn take(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> R
         other => other.map_err(unusable),
     }
 }
+
+//~ take>apply_batch

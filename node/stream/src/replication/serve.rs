@@ -1,4 +1,4 @@
-//! What other nodes ask of this node's logs.
+//! Serves other nodes' requests about this node's logs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,14 +21,14 @@ use crate::{
     logs::{LiveMount, SourceState, Subscriber},
 };
 
-/// Answers for this node's logs.
+/// The replication service of this node. It also makes an origin's queries to other nodes.
 #[derive(Clone)]
 pub struct Fabric {
     ctx: Context,
 }
 
 impl Fabric {
-    /// Answers for a node.
+    /// Creates the service for the logs in `ctx`.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
         Self { ctx }
@@ -53,7 +53,8 @@ impl FabricService for Fabric {
             .filter(is_same_mount)
             .ok_or_else(|| Status::not_found("no log of that mount here"))?;
         let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
-        // In the stream, so that the subscriber gets its response while the start is still being found.
+        // Find the start position inside the stream, so that the subscriber receives the response headers without
+        // waiting for it.
         let started = async move { Publisher::start(Subscriber::new(live), &request, settings.as_deref()).await };
         let batches = stream::once(started).map_ok(|publisher| {
             stream::try_unfold(Box::new(publisher), |mut it| async {
@@ -75,7 +76,7 @@ impl FabricService for Fabric {
         let will_contest =
             |source: &SourceState| request.priority.is_some_and(|rival| rival < source.priority) && is_working(source);
         if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {
-            // What others are told of its end must stay its end.
+            // Fence the log, so that the end reported below is final.
             live.fence(request.epoch);
         }
         let (newest, oldest) = live.with_log(|log| (log.newest(), log.oldest()));
@@ -99,3 +100,5 @@ impl FabricService for Fabric {
         Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
     }
 }
+
+//~ Fabric>Replication

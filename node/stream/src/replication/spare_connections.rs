@@ -11,9 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// To a nearer node, a new connection takes less than a tenth of a second.
+/// Nearer nodes get no spare, because connecting to them takes less than 100 ms.
 const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
-/// How often the connections are used, which also reopens those that were lost. It is the timeout of that request too.
+/// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
@@ -23,7 +23,7 @@ pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
         let distant: Vec<_> = view.catalog.members.keys().copied().filter(is_distant).collect();
         let spares = ctx.on_air.connections().spares(&ctx.peers, &distant);
         let checks = spares.into_iter().map(|(node, mut client)| async move {
-            // A mount that need not exist: only the response counts.
+            // The mount need not exist. Any response shows that the connection works.
             let request = HeadRequest { mount: "/spare".into(), ..HeadRequest::default() };
             if !matches!(timeout(CHECK_EVERY, client.head(request)).await, Ok(Ok(_))) {
                 ctx.on_air.connections().take_spare(node);
@@ -32,3 +32,5 @@ pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
         stop.run_until_cancelled(join_all(checks)).await;
     }
 }
+
+//~ CHECK_EVERY>CHECK_INTERVAL

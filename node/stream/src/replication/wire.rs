@@ -1,11 +1,10 @@
-//! Frames and positions as the peer service carries them.
+//! Converts frames, positions and marks to and from their protobuf messages.
 
 use autoradio_media::{Frame, FrameKind, Position, Progress, hls::SegmentMark};
 use autoradio_proto::peer;
 use autoradio_text::Title;
 use bytes::Bytes;
 
-/// A frame for the wire.
 pub(super) fn to_wire(frame: Frame) -> peer::Frame {
     peer::Frame {
         epoch: frame.position.epoch,
@@ -21,7 +20,7 @@ pub(super) fn to_wire(frame: Frame) -> peer::Frame {
     }
 }
 
-/// A frame from the wire; `None` for a kind that this program does not know.
+/// Returns `None` for a frame kind that this version does not know.
 pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
     Some(Frame {
         position: Position { epoch: frame.epoch, seq: frame.seq },
@@ -37,7 +36,7 @@ pub(super) fn from_wire(frame: peer::Frame) -> Option<Frame> {
     })
 }
 
-/// The bytes of the frames in a batch.
+/// The total size of the frame data in a batch.
 pub(super) fn sound_bytes(batch: &peer::FrameBatch) -> u64 {
     let run = batch.run.iter().map(|run| &run.data);
     batch.frames.iter().map(|frame| &frame.data).chain(run).map(|data| data.len() as u64).sum()
@@ -74,3 +73,5 @@ pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
     let title = Title::decode(&title);
     Some(SegmentMark { number, frame: position_from_wire(frame?), packet, start_flicks, discontinuity, title })
 }
+
+//~ sound_bytes>audio_bytes

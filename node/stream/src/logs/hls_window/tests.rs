@@ -90,3 +90,5 @@ fn playlist_starts_again_if_the_other_side_is_far_behind() {
     node.play(2, (50, 0), FRAMES_PER_S, 19);
     assert_eq!(node.listed(), [51, 52]);
 }
+
+//~ made>cache a_log_has_what_is_listed_what_waits_to_be_and_what_is_open>log_is_long_enough_for_listed_pending_and_open_segments

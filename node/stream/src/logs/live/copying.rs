@@ -1,4 +1,5 @@
-//! The state of a mount's log as a copy: whether its older frames are still missing, and who copies it from here.
+//! The replication state of a mount's log: whether its older frames are still missing, and how many nodes subscribe to
+//! it.
 
 use std::{
     sync::{
@@ -14,7 +15,7 @@ use tokio::{sync::watch, time::timeout};
 
 use super::{LiveMount, UNPOISONED};
 
-/// How long a subscriber waits for the older frames before it is sent what there is.
+/// How long a subscriber waits for the older frames before it is sent only the frames that this node has.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
@@ -24,15 +25,15 @@ pub(super) struct Copying {
     is_leftover: AtomicBool,
 }
 
-/// The frames from before the live edge at which a copy has started.
+/// The state of the history: the frames before the live edge at which replication started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum History {
-    /// They are here, or cannot be had.
+    /// The history has been fetched, or is unavailable.
     #[default]
     Settled,
-    /// They are fetched when it is this mount's turn.
+    /// The history is queued to be fetched in the background.
     Missing,
-    /// An HLS player or another node is waiting for them.
+    /// An HLS player or another node is waiting for the history.
     Wanted,
 }
 
@@ -41,11 +42,13 @@ enum History {
 pub struct Subscriber(Arc<LiveMount>);
 
 impl Subscriber {
+    /// Counts a subscriber of the mount until the guard is dropped.
     pub fn new(live: Arc<LiveMount>) -> Self {
         live.copying.subscribers.fetch_add(1, Ordering::Relaxed);
         Self(live)
     }
 
+    /// The mount that is being copied.
     pub fn live(&self) -> &LiveMount {
         &self.0
     }
@@ -62,7 +65,7 @@ impl LiveMount {
         self.copying.subscribers.load(Ordering::Relaxed) > 0
     }
 
-    /// See [`MountLoad::is_leftover`](autoradio_policy::MountLoad::is_leftover).
+    /// See [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
     pub(crate) fn is_leftover(&self) -> bool {
         self.copying.is_leftover.load(Ordering::Relaxed)
     }
@@ -90,7 +93,7 @@ impl LiveMount {
         self.copying.history.value() != History::Settled
     }
 
-    /// [`LiveMount::lacks_history`] for a caller that needs them: they are fetched at once.
+    /// Like [`LiveMount::lacks_history`], but also has a missing history fetched immediately.
     pub(crate) fn request_history(&self) -> bool {
         self.copying.history.send_if_modified(|history| {
             let is_missing = *history == History::Missing;
@@ -117,7 +120,9 @@ impl LiveMount {
     }
 
     async fn until_history(&self, holds: impl Fn(History) -> bool + Send + Sync) {
-        // This mount has the sender, so the channel stays open.
+        // The mount owns the sender, so the channel cannot close.
         let _open = self.copying.history.subscribe().until(|history| holds(*history)).await;
     }
 }
+
+//~ Copying>CopyStatus

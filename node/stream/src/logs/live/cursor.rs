@@ -1,4 +1,4 @@
-//! A place in a mount's chunks, for who sends them to many listeners and waits for none.
+//! A non-blocking cursor over a mount's chunks, for tasks that write to many listeners.
 
 use std::sync::Arc;
 
@@ -7,28 +7,29 @@ use autoradio_watched::Watched;
 use super::{LiveMount, UNPOISONED, Way};
 use crate::logs::Chunk;
 
-/// Which chunks somebody is sent: those of one mount in one way. A mount that was made anew is another.
+/// Identifies one sequence of chunks: a mount and a delivery mode. A mount that is deleted and created again gets a new
+/// id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LineId(usize, Way);
 
 impl LineId {
-    /// By its address, which no other has for as long as somebody holds it.
+    /// Uses the mount's memory address, which is unique for as long as the `Arc` is alive.
     pub(super) fn of(live: &Arc<LiveMount>, way: Way) -> Self {
         Self(Arc::as_ptr(live).addr(), way)
     }
 }
 
-/// What follows a place.
+/// The result of [`Cursor::advance`].
 pub enum Next {
-    /// This, which is the place now.
+    /// The next chunk. The cursor has moved past it.
     Chunk(Chunk),
-    /// Nothing yet.
+    /// No new chunk has been sealed yet.
     Nothing,
-    /// The mount has ended, or what followed is kept no more.
+    /// The mount has ended, or the next chunk has already been dropped.
     Lost,
 }
 
-/// A place in a mount's chunks. It counts as no listener.
+/// A position in a mount's chunks. A cursor does not count as a listener.
 #[derive(Debug)]
 pub struct Cursor {
     pub(super) live: Arc<LiveMount>,
@@ -37,17 +38,17 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// The mount.
+    /// The mount whose chunks the cursor reads.
     pub fn live(&self) -> &LiveMount {
         &self.live
     }
 
-    /// That of the last chunk that it has passed.
+    /// The number of the last chunk that the cursor has passed.
     pub fn number(&self) -> u64 {
         self.number
     }
 
-    /// Goes on by one chunk, if there is one.
+    /// Advances by one chunk, if there is one.
     pub fn advance(&mut self) -> Next {
         let line = self.live.line(self.way);
         if line.sealed.look(|sealed| sealed.ended) {
@@ -64,3 +65,5 @@ impl Cursor {
         }
     }
 }
+
+//~ LineId>ChunkFeedId Nothing>Pending way>delivery line>feed

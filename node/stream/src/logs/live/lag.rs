@@ -1,4 +1,5 @@
-//! Whether a mount's log is behind those of other nodes. Who started in it then would hear the past, and stay that late.
+//! Detects that a mount's log is behind other nodes' logs. A listener that joined such a log would stay delayed
+//! permanently.
 
 use std::time::Duration;
 
@@ -7,14 +8,15 @@ use autoradio_placement::{ClusterView, lag};
 
 use super::{LiveMount, PAST_AFTER, UNPOISONED};
 
-/// An end that nobody has told of for so long has gone with the only node that had it.
+/// A remote end expires if no node reports it for this long, because the only node that had those frames is gone.
 const KNOWN_FOR: Duration = Duration::from_secs(5);
 
-/// How far another node's log was said to go. It outlasts the connection that said it: a copy may change its upstream halfway.
+/// The reported end of another node's log. It outlives the subscription that reported it, because the upstream may
+/// change.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownEnd {
     position: Position,
-    /// By the mount's clock.
+    /// A reading of the mount's awake clock.
     told_at: Duration,
 }
 
@@ -25,7 +27,8 @@ impl KnownEnd {
 }
 
 impl LiveMount {
-    /// Notes that another node's log goes so far: nobody starts in this one before it has that frame, or one of a later epoch.
+    /// Records that another node's log reaches `upto`. New listeners wait until this log has that frame or one of a
+    /// later epoch.
     pub fn catch_up(&self, upto: Option<Position>) {
         let Some(upto) = upto.filter(|upto| Some(*upto) > self.newest()) else { return };
         let now = self.clock.now();
@@ -34,35 +37,36 @@ impl LiveMount {
         *end = Some(KnownEnd { position, told_at: now });
     }
 
-    /// How far the log is known to go, here or elsewhere.
+    /// The newest position known on this node or any other.
     #[must_use]
     pub fn known_end(&self) -> Option<Position> {
         let elsewhere = *self.end_elsewhere.lock().expect(UNPOISONED);
         elsewhere.and_then(|end| end.at(self.clock.now())).max(self.newest())
     }
 
-    /// Whether frames are missing that another node has.
+    /// Whether another node has newer frames than this log.
     #[must_use]
     pub fn catching_up(&self) -> bool {
-        // The end is read first: a frame that comes between the two looks is then no reason to wait.
+        // Read the known end first, so that a frame that arrives between the two reads does not cause a wait.
         self.known_end() > self.newest()
     }
 
-    /// How far the living nodes have said that their logs go.
+    /// The newest position in the load reports of the nodes that are alive.
     #[must_use]
     pub fn reported_end(&self, view: &ClusterView) -> Option<Position> {
         let (_, (epoch, seq)) = lag::furthest(view, &self.name, None)?;
-        // What a log without frames reports.
+        // An empty log reports the default position.
         Some(Position { epoch, seq }).filter(|end| *end != Position::default())
     }
 
-    /// Whether this log's newest frames are the past, as far as this node can tell: it is being copied, or was not for a while.
+    /// Whether this log is known to be out of date, because it is still catching up or has not been replicated
+    /// recently.
     #[must_use]
     pub fn is_behind(&self, view: &ClusterView) -> bool {
         self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
     }
 
-    /// Whether its last frame came so long ago that it is no part of what is on air, unless its source is the same still.
+    /// Whether the last frame is too old to count as part of the current programme, unless the same source resumes.
     #[must_use]
     pub fn is_past(&self) -> bool {
         self.silent_for().is_some_and(|silent| silent >= PAST_AFTER)
@@ -79,3 +83,5 @@ mod tests {
         assert_eq!([64, 65].map(|now_s| end.at(Duration::from_secs(now_s))), [Some(end.position), None]);
     }
 }
+
+//~ KNOWN_FOR>KNOWN_END_TTL told_at>reported_at is_past>is_stale an_end_that_nobody_tells_of_any_more_is_forgotten>known_end_expires_without_new_reports

@@ -1,4 +1,4 @@
-//! A listener's place at a mount.
+//! A listener's handle to a mount.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -15,11 +15,11 @@ use crate::logs::{
     chunks::{Chunk, Joined, Missed},
 };
 
-/// A listener's place.
+/// Reads a mount's burst and chunks. Counts as a listener until it is dropped.
 #[derive(Debug)]
 pub struct Listening {
     live: Arc<LiveMount>,
-    /// Whether the listener hears only the first of several chains.
+    /// Whether the player stops after the first chain of a chained Ogg stream.
     one_chain: bool,
     is_probe: bool,
     way: Way,
@@ -34,14 +34,15 @@ impl Listening {
         Self { live, one_chain: false, is_probe: false, way, sealed }
     }
 
-    /// For who hears only the first of several chains, if that is so: he is sent one.
+    /// Sets whether the player needs Ogg rewritten as a single chain, because it stops after the first one.
     #[must_use]
     pub fn with_one_chain(mut self, one_chain: bool) -> Self {
         self.one_chain = one_chain;
         self
     }
 
-    /// For who only looks before he listens over another connection: he is served, and not reported.
+    /// Marks a probe: a client that inspects the stream before it listens on another connection. Probes are served but
+    /// not reported.
     #[must_use]
     pub fn as_probe(mut self) -> Self {
         if !std::mem::replace(&mut self.is_probe, true) {
@@ -50,16 +51,17 @@ impl Listening {
         self
     }
 
-    /// Chooses the way by what is on air.
+    /// Chooses the delivery mode for the stream's current container.
     fn choose(&mut self) {
         self.set_way(self.live.way_for(self.one_chain));
     }
 
-    /// Whose chunks it is sent.
+    /// The delivery mode whose chunks this listener receives.
     pub fn way(&self) -> Way {
         self.way
     }
 
+    /// Switches the listener to the chunks of another delivery mode.
     pub fn set_way(&mut self, way: Way) {
         if way != self.way {
             self.live.line(way).listeners.fetch_add(1, Ordering::Relaxed);
@@ -68,7 +70,8 @@ impl Listening {
         }
     }
 
-    /// Headers and burst, as soon as there is a frame to start at in a log that is not being copied; `None` if the mount ends first.
+    /// Waits until the log has a join point and has caught up, then returns the headers and burst. Returns `None` if
+    /// the mount ends first.
     pub async fn join(&mut self, burst: Burst) -> Option<Joined> {
         let live = self.live.clone();
         let least = |log: &MountLog| {
@@ -79,7 +82,7 @@ impl Listening {
         loop {
             appends.mark_unchanged();
             self.choose();
-            // In this order: how far the log goes is noted before its frames are appended.
+            // The order of these checks matters: the remote end is recorded before the frames are appended.
             if self.live.newest().is_some()
                 && !self.live.catching_up()
                 && let Some(joined) = self.live.with_chunks(self.way, |chunks, log| chunks.join_at(log, least(log)))
@@ -92,12 +95,12 @@ impl Listening {
         }
     }
 
-    /// The mount.
+    /// The mount that the listener receives.
     pub fn live(&self) -> &LiveMount {
         &self.live
     }
 
-    /// The chunk after `number`, waited for; `Ok(None)` when the mount ends.
+    /// Waits for the chunk after `number`. Returns `Ok(None)` when the mount ends.
     ///
     /// # Errors
     /// The listener was too slow.
@@ -115,23 +118,23 @@ impl Listening {
         }
     }
 
-    /// Whether no chunk has come after `number`, and one may.
+    /// Whether `number` is the newest chunk and the mount has not ended.
     pub fn is_newest(&self, number: u64) -> bool {
         !self.sealed.look(|sealed| sealed.ended)
             && matches!(self.live.line(self.way).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
     }
 
-    /// Equal for all who are sent the same chunks.
+    /// An id that is equal for all listeners that receive the same chunks.
     pub fn line_id(&self) -> LineId {
         LineId::of(&self.live, self.way)
     }
 
-    /// Its chunks after `number`, for who sends them to many.
+    /// A cursor over this listener's chunks, positioned after `number`.
     pub fn cursor(&self, number: u64) -> Cursor {
         Cursor { live: self.live.clone(), way: self.way, number }
     }
 
-    /// How long the mount has had no frame.
+    /// Time since the mount's last frame, or zero if it has had none.
     #[must_use]
     pub fn silent_for(&self) -> Duration {
         self.live.silent_for().unwrap_or_default()
@@ -146,3 +149,5 @@ impl Drop for Listening {
         }
     }
 }
+
+//~ Listening>ListenerHandle way>delivery set_way>set_delivery choose>choose_delivery line_id>feed_id silent_for>idle_for least>minimum usual>uncorrected

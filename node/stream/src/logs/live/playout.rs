@@ -8,13 +8,14 @@ use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE
 use super::{LiveMount, UNPOISONED, Way};
 use crate::logs::Burst;
 
-/// A new listener gets at least this much, whatever the deficit, in microseconds.
+/// Minimum burst for a new listener, regardless of the deficit, in microseconds.
 const BURST_US_MIN: i64 = 1_000_000;
-/// A deficit that exceeds the buffer by this much means that players have run dry, and a smaller one that a backlog has arrived.
+/// Players have underrun if the deficit exceeds their buffer by this margin. A backlog has arrived once the deficit is
+/// below it.
 const DRY_MARGIN: Duration = Duration::from_millis(1_500);
-/// Listeners are sent what there is of a backlog after this time.
+/// After this time, listeners are sent the part of the backlog that has arrived.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
-/// A lower bit rate is silence, which does not lengthen the burst.
+/// A lower bit rate indicates silence, and is not used to convert the burst's bytes into time.
 const BITS_PER_S_MIN: u64 = 24_000;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +28,7 @@ pub(super) struct Playout {
     has_fallback: bool,
     /// Whether another node's log has forked from this one, so that the origin must begin a merge epoch.
     needs_merge: bool,
-    /// Since when a backlog is arriving for listeners that have run dry.
+    /// When listeners with empty buffers started to wait for a backlog.
     backlog_since: Option<Duration>,
 }
 
@@ -48,7 +49,7 @@ impl LiveMount {
         f(&mut self.playout.lock().expect(UNPOISONED))
     }
 
-    /// The time by which the playout clock runs.
+    /// The current time on the playout clock's time base, which includes pauses of the process.
     pub fn playout_time(&self) -> Duration {
         self.clock.total()
     }
@@ -59,16 +60,17 @@ impl LiveMount {
         self.with_playout(|playout| f(&mut playout.clock, now))
     }
 
-    /// [`PlayoutClock::lead_us`] now.
+    /// The current value of [`PlayoutClock::lead_us`].
     pub fn lead_us(&self) -> Option<i64> {
         self.with_playout_clock(|clock, now| clock.lead_us(now))
     }
 
-    /// [`PlayoutClock::deficit`] now.
+    /// The current value of [`PlayoutClock::deficit`].
     pub fn deficit(&self) -> Option<Duration> {
         self.with_playout_clock(|clock, now| clock.deficit(now))
     }
 
+    /// Sets the playout clock's lead as of now, in microseconds.
     pub fn set_lead_us(&self, lead_us: i64) {
         self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
     }
@@ -79,13 +81,14 @@ impl LiveMount {
         self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
     }
 
-    /// [`ForkOffset::shortfall`] now.
+    /// The current value of [`ForkOffset::shortfall`].
     pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
         let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
         self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
     }
 
-    /// Takes the lead of a batch that was appended. `has_forked`: the batch did not follow the end of the log.
+    /// Adopts the lead of a batch that was just appended. `has_forked` means that the batch did not follow the end of
+    /// the log.
     pub(crate) fn follow_lead(&self, lead_us: i64, has_forked: bool) {
         let now = self.playout_time();
         self.with_playout(|Playout { clock, fork_offset, .. }| match has_forked {
@@ -110,7 +113,8 @@ impl LiveMount {
         self.with_playout(|playout| playout.backlog_since.is_some())
     }
 
-    /// Once the backlog has arrived, lets listeners skip all of it but one buffer. More would delay them for good.
+    /// Once the backlog has arrived, makes listeners skip all but one buffer's worth of it. More would delay them
+    /// permanently.
     pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
         let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
         let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
@@ -135,6 +139,7 @@ impl LiveMount {
         self.with_playout(|playout| playout.is_fallback = is_fallback);
     }
 
+    /// Records whether the mount has a fallback, which can make up a deficit.
     pub fn set_has_fallback(&self, has_fallback: bool) {
         self.with_playout(|playout| playout.has_fallback = has_fallback);
     }
@@ -161,15 +166,16 @@ impl LiveMount {
         buffer_of(burst_of(Some(settings)).least(None), 0, 0)
     }
 
-    /// Gives up on the part of the deficit for which players have been dry.
+    /// Caps the deficit at the players' buffer. Players have already underrun for the rest, so it is not made up.
     pub fn limit_deficit(&self, settings: Option<&Mount>) {
         let most = self.player_buffer(settings).most;
         self.with_playout_clock(|clock, now| clock.limit_deficit(now, most));
     }
 
-    /// Corrects a new listener's burst (microseconds and bytes) by the lead, so that it ends up with the same buffer as the others.
+    /// Adjusts a new listener's burst (microseconds and bytes) by the lead, so that its buffer matches those of
+    /// existing listeners.
     pub(super) fn corrected_burst(&self, (burst_us, bytes): (u64, usize), frame_us: u32) -> (u64, usize) {
-        // In steps, so that listeners who join together share one burst.
+        // Round the lead, so that listeners who join together share one burst.
         let lead_us = self.lead_us().unwrap_or(0) / TOLERANCE_US * TOLERANCE_US;
         let is_usual = lead_us.abs() <= TOLERANCE_US + i64::from(frame_us);
         let burst = micros(Duration::from_micros(burst_us));
@@ -180,3 +186,5 @@ impl LiveMount {
         (u64::try_from(corrected.as_micros()).unwrap_or(burst_us), if lead_us < 0 { 0 } else { bytes })
     }
 }
+
+//~ usual_buffer>default_buffer way>delivery

@@ -1,4 +1,4 @@
-//! A mount as it is handed to the next process.
+//! Saves and restores a mount's state for the handover to a new process.
 
 use std::time::SystemTime;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{LiveMount, UNPOISONED};
 use crate::logs::chunks::Chunks;
 
-/// All that its listeners' next bytes follow from.
+/// All state that determines the next bytes for a mount's listeners.
 #[derive(Serialize, Deserialize)]
 pub struct SavedMount {
     created: u64,
@@ -26,15 +26,17 @@ pub struct SavedMount {
     ends_with_fallback: bool,
 }
 
-/// The only clock that two processes share. A step of it within the second of a hand-over is corrected like any other gap.
+/// The wall clock is the only clock that both processes share. If it steps during the handover, that is corrected like
+/// any other gap.
 fn wall_clock_us() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, micros)
 }
 
 impl LiveMount {
-    /// A copy of it, which shares the frames' bytes.
+    /// Takes a snapshot of the mount. Frame data is shared rather than copied.
     pub fn save(&self) -> SavedMount {
-        // Frames may come meanwhile: each is copied before what it is made of, so that none is ahead of that.
+        // Frames may arrive meanwhile. Clone the chunks before the logs that they derive from, so that they are never
+        // ahead of those logs.
         let as_sent = self.as_sent.chunks.lock().expect(UNPOISONED).clone();
         let one_chain = self.one_chain.chunks.lock().expect(UNPOISONED).clone();
         let one = self.one.lock().expect(UNPOISONED).clone();
@@ -44,7 +46,8 @@ impl LiveMount {
         SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback }
     }
 
-    /// Becomes what was saved, before anybody feeds or hears it; false where that was another mount of this name.
+    /// Restores a snapshot. Call this before the mount has a source or listeners.
+    /// Returns false if the snapshot is of a different mount with the same name.
     pub fn restore(&self, saved: SavedMount) -> bool {
         if saved.created != self.created {
             return false;
@@ -58,7 +61,7 @@ impl LiveMount {
         *self.one.lock().expect(UNPOISONED) = saved.one;
         *self.as_sent.chunks.lock().expect(UNPOISONED) = saved.as_sent;
         *self.one_chain.chunks.lock().expect(UNPOISONED) = saved.one_chain;
-        // The time between two processes is nobody's silence.
+        // The handover does not count as idle time.
         *self.last_frame.lock().expect(UNPOISONED) = Some(self.clock.now());
         self.appended.send_modify(|n| *n += 1);
         true

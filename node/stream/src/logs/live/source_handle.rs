@@ -1,4 +1,4 @@
-//! The place of a mount's source on this node, held for as long as its connection lives.
+//! Guards for the sources of a mount that are connected to this node.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -7,7 +7,7 @@ use std::{
 
 use super::{LiveMount, Source, UNPOISONED};
 
-/// The place of a mount's source on this node; free again when dropped.
+/// Guard for a mount's source slot on this node. Dropping it frees the slot.
 #[derive(Debug)]
 pub struct SourceHandle {
     pub(super) live: Arc<LiveMount>,
@@ -20,30 +20,31 @@ impl SourceHandle {
         }
     }
 
-    /// The claim was made. What it waited for the answer counts as no silence of the source.
+    /// Records the epoch of a successful claim. Resets the idle time, so that the wait for the claim does not count
+    /// against the source.
     pub fn set_epoch(&self, epoch: u64) {
         let now = self.live.clock.now();
         self.change(|s| (s.epoch, s.last_byte, s.epoch_began) = (epoch, now, now));
     }
 
-    /// Bytes came.
+    /// Records that the source has just sent data.
     pub fn received(&self) {
         let now = self.live.clock.now();
         self.change(|s| s.last_byte = now);
     }
 
-    /// Whether its sound has been silent for longer than the mount bears.
+    /// Records whether the audio has been silent for longer than the mount's `--silence-after`.
     pub fn set_dead_air(&self, is_dead_air: bool) {
         self.change(|s| s.is_dead_air = is_dead_air);
     }
 
-    /// How long ago bytes came last, as far as this process was awake.
+    /// Time since the source last sent data, excluding pauses of this process.
     #[must_use]
     pub fn idle(&self) -> Duration {
         self.live.source().map_or(Duration::ZERO, |source| source.idle)
     }
 
-    /// What the parser found.
+    /// Records the audio format that the parser detected.
     pub fn set_codec(&self, codec: String) {
         *self.live.codec.lock().expect(UNPOISONED) = codec;
     }
@@ -60,6 +61,7 @@ impl Drop for SourceHandle {
 pub struct WaitingSource(Arc<LiveMount>);
 
 impl WaitingSource {
+    /// Counts a waiting source of the mount until the guard is dropped.
     pub fn new(live: &Arc<LiveMount>) -> Self {
         live.waiting_sources.fetch_add(1, Ordering::Relaxed);
         Self(live.clone())

@@ -1,4 +1,4 @@
-//! Where listeners start in logs that are copied.
+//! Tests of where listeners start in a replicated log.
 
 use autoradio_media::FrameKind;
 
@@ -20,7 +20,7 @@ fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
         data: Bytes::from(vec![seq]),
     };
     live.append(seqs.map(frame).collect(), None).unwrap();
-    // As a batch from another node does.
+    // A batch from another node sets the lead too.
     live.set_lead_us(0);
 }
 
@@ -30,7 +30,7 @@ async fn nobody_starts_in_the_past_of_a_log_that_is_being_copied() {
     let mut listening = live.listen();
     let (joined, ()) = tokio::join!(listening.join(Burst::Of(Duration::from_secs(2))), async {
         for (end, seqs) in [(30, 0..=10), (20, 11..=20), (30, 21..=30)] {
-            // However slowly it comes, and from an upstream that has less.
+            // The frames arrive slowly, and one upstream reports an earlier end.
             tokio::time::sleep(Duration::from_secs(3)).await;
             live.catch_up(Some(Position { epoch: 1, seq: end }));
             append(&live, seqs);
@@ -68,3 +68,5 @@ fn frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next() {
     assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
     live.append(vec![frame(8)], None).unwrap();
 }
+
+//~ nobody_starts_in_the_past_of_a_log_that_is_being_copied>listener_waits_until_the_log_has_caught_up an_end_that_nobody_has_any_more_is_made_up_for_by_the_next_epoch>new_epoch_ends_the_wait_for_lost_frames frames_of_a_mount_that_was_deleted_are_no_frames_of_the_next>frames_of_a_deleted_mount_are_rejected_by_its_successor

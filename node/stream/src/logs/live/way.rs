@@ -1,4 +1,4 @@
-//! The ways in which listeners are sent a mount: each has chunks of its own.
+//! The delivery modes of a mount. Each mode has its own chunks.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -10,16 +10,16 @@ use tracing_mutex::stdsync::Mutex;
 use super::{LiveMount, Sealed, UNPOISONED};
 use crate::logs::chunks::Chunks;
 
-/// How a listener is sent a mount.
+/// The form in which a listener receives a mount's stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Way {
-    /// As it came.
+    /// Exactly as the source sent it.
     AsSent,
-    /// Ogg as one chain.
+    /// With chained Ogg rewritten as a single chain.
     OneChain,
 }
 
-/// What is sent in one way.
+/// The chunks and listener count of one delivery mode.
 #[derive(Debug, Default)]
 pub(super) struct Line {
     pub(super) chunks: Mutex<Chunks>,
@@ -41,7 +41,7 @@ impl LiveMount {
         }
     }
 
-    /// The way for who hears one chain alone, or any.
+    /// Chooses a listener's delivery mode. `one_chain` has an effect only on Ogg streams.
     pub(super) fn way_for(&self, one_chain: bool) -> Way {
         let is_ogg = |log: &MountLog| {
             let start = log.newest().and_then(|newest| log.epoch_start(newest.epoch));
@@ -50,7 +50,7 @@ impl LiveMount {
         if one_chain && self.with_log(is_ogg) { Way::OneChain } else { Way::AsSent }
     }
 
-    /// Works on a way's chunks, with the log that they are made of.
+    /// Calls `f` with a delivery mode's chunks and the log that they are made from.
     pub(super) fn with_chunks<R>(&self, way: Way, f: impl FnOnce(&mut Chunks, &MountLog) -> R) -> R {
         let mut chunks = self.line(way).chunks.lock().expect(UNPOISONED);
         self.with_log_of(way, |log| f(&mut chunks, log))
@@ -67,7 +67,7 @@ impl LiveMount {
         }
     }
 
-    /// Makes chunks of what came in, for those who listen.
+    /// Turns new frames into chunks for each delivery mode that has listeners.
     pub(crate) fn seal(&self) {
         for way in [Way::AsSent, Way::OneChain] {
             let line = self.line(way);
@@ -89,3 +89,5 @@ impl LiveMount {
         }
     }
 }
+
+//~ Way>Delivery way>delivery way_for>delivery_for Line>ChunkFeed line>feed one>unchained
