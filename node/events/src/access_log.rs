@@ -1,4 +1,4 @@
-//! The access log's file: written by a thread behind a bounded queue, so that a slow disk holds up no listener.
+//! Writes the access log from a thread behind a bounded queue, so that a slow disk delays no listener.
 
 use std::{
     fs::{File, OpenOptions},
@@ -11,12 +11,12 @@ use std::{
 use autoradio_runtime::connection_limits::Seldom;
 use prometheus_client::metrics::counter::Counter;
 
-/// Lines that wait: all listeners of a full node go at once when their mount ends.
+/// The queue's capacity in lines. All listeners of a full node disconnect at once when their mount ends.
 const LINES_MAX: usize = 32_768;
-/// Lines in one write.
+/// The maximum number of lines per write.
 const BATCH_MAX: usize = 1_024;
 
-/// The way to the file. Its thread ends when this is dropped.
+/// Handle to the writer thread. Dropping it ends the thread.
 #[derive(Debug)]
 pub(super) struct AccessLog {
     queue: SyncSender<String>,
@@ -24,7 +24,7 @@ pub(super) struct AccessLog {
 }
 
 impl AccessLog {
-    /// Lines that cannot be written are counted by `lost`.
+    /// Starts the writer thread. `lost` counts the lines that cannot be written.
     pub(super) fn open(path: PathBuf, lost: Counter) -> io::Result<Self> {
         let (queue, lines) = sync_channel(LINES_MAX);
         let log = Self { queue, lost: lost.clone() };
@@ -41,17 +41,17 @@ impl AccessLog {
 
 fn keep_writing(path: &Path, lines: &Receiver<String>, lost: &Counter) {
     let told = Seldom::default();
-    // It keeps no node off the air, but is said at once.
+    // An unwritable log does not stop the node, but is reported at startup.
     if let Err(error) = append_to(path) {
-        tracing::warn!(path = %path.display(), %error, "the access log cannot be written; mend it, or --access-log");
+        tracing::warn!(path = %path.display(), %error, "cannot write the access log; fix the path's permissions or change --access-log");
     }
     for first in lines {
         let batch: Vec<String> = std::iter::once(first).chain(lines.try_iter()).take(BATCH_MAX).collect();
-        // Opened each time, so that logrotate needs to send no signal.
+        // The file is reopened for each batch, so logrotate does not have to send a signal.
         if let Err(error) = append_to(path).and_then(|mut file| file.write_all(batch.concat().as_bytes())) {
             lost.inc_by(batch.len() as u64);
             if told.is_due() {
-                tracing::warn!(path = %path.display(), %error, "lines of the access log are lost");
+                tracing::warn!(path = %path.display(), %error, "cannot write the access log; dropping lines");
             }
         }
     }
@@ -60,3 +60,5 @@ fn keep_writing(path: &Path, lines: &Receiver<String>, lost: &Counter) {
 fn append_to(path: &Path) -> io::Result<File> {
     OpenOptions::new().append(true).create(true).mode(0o640).open(path)
 }
+
+//~ keep_writing>write_lines told>throttle

@@ -19,7 +19,7 @@ pub struct Context {
     pub reporter: Arc<Reporter>,
     /// The metrics of this crate.
     pub metrics: Arc<Metrics>,
-    /// Owns tasks that end by themselves.
+    /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
     pub lasting: Lasting,

@@ -1,4 +1,4 @@
-//! The events that this node announces, for all who follow them. Nobody waits for who is slow.
+//! Broadcasts this node's events to subscribers. A slow subscriber misses events and never blocks the sender.
 
 use std::sync::Arc;
 
@@ -12,28 +12,28 @@ use crate::{
     rules::{Announcer, Event},
 };
 
-/// How far a follower may be behind: some thousand listeners come at once when another node dies.
+/// How many events a subscriber may lag. Thousands of listeners arrive at once when another node dies.
 const BEHIND_MAX: usize = 4_096;
 
-/// An event with its time.
+/// An event and the time at which it was announced.
 #[derive(Debug)]
 pub struct Announced {
-    /// What happened.
+    /// The event.
     pub event: Event,
     at: Timestamp,
 }
 
 impl Announced {
-    /// What hooks are sent.
+    /// The JSON body that webhooks receive.
     #[must_use]
     pub fn json(&self) -> String {
-        let mut object = serde_json::to_value(&self.event).expect("it is plain data");
+        let mut object = serde_json::to_value(&self.event).expect("an event always serializes");
         object["time"] = format!("{:.3}", self.at).into();
         object.to_string()
     }
 }
 
-/// The events that this node announces.
+/// The broadcast channel for this node's events.
 #[derive(Debug)]
 pub struct Events(broadcast::Sender<Arc<Announced>>);
 
@@ -44,19 +44,19 @@ impl Default for Events {
 }
 
 impl Events {
-    /// Those from now on.
+    /// Subscribes to all future events.
     #[must_use]
     pub fn follow(&self) -> broadcast::Receiver<Arc<Announced>> {
         self.0.subscribe()
     }
 
     pub(super) fn announce(&self, event: Event) {
-        // It fails where nobody follows.
+        // Sending fails only if there is no subscriber.
         drop(self.0.send(Arc::new(Announced { event, at: Timestamp::now() })));
     }
 }
 
-/// Announces what is this node's to announce of sources, titles and nodes, until `stop`.
+/// Announces the source, title and node events that this node is responsible for, until `stop` is cancelled.
 pub(crate) async fn announce(ctx: &Context, stop: CancellationToken) {
     let (mut views, mut announcer) = (ctx.view.watch(), Announcer::default());
     loop {
@@ -68,3 +68,5 @@ pub(crate) async fn announce(ctx: &Context, stop: CancellationToken) {
         }
     }
 }
+
+//~ Announced>TimedEvent follow>subscribe BEHIND_MAX>LAG_MAX

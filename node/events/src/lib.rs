@@ -1,4 +1,7 @@
-//! What a node tells of its work besides numbers: events, and the access log.
+//! Events, webhooks and the access log.
+//!
+//! Start with [`Reporter`], which receives a node's events and access log entries, and [`RequestRecord`], which
+//! accounts for one request. [`rules::Event`] defines the JSON that webhooks receive.
 
 mod access_log;
 mod context;
@@ -30,43 +33,44 @@ pub fn start(ctx: &Context) {
     ctx.lasting.keep("event announcer", ctx.clone(), |ctx, stop| Box::pin(events::announce(ctx, stop)));
 }
 
-/// Where a node's events and visits go.
+/// Receives a node's events and access log entries.
 #[derive(Debug)]
 pub struct Reporter {
-    /// What this node announces.
+    /// The channel on which this node announces events.
     pub events: Events,
     node: String,
     metrics: Arc<Metrics>,
     access_log: OnceLock<AccessLog>,
     plain_addresses: bool,
-    /// Random, and kept nowhere: with the key, all addresses of IPv4 are tried in a minute.
+    /// The hash key. It is random and never stored: with the key, all IPv4 addresses can be tried in a minute.
     key: RandomState,
     listeners: AtomicU64,
 }
 
 impl Reporter {
-    /// That of the node of this name.
+    /// Creates the reporter for the node named `node`. Client addresses are hashed unless `plain_addresses` is set.
     #[must_use]
     pub fn new(node: String, metrics: Arc<Metrics>, plain_addresses: bool) -> Self {
         let (events, access_log, key, listeners) = Default::default();
         Self { events, node, metrics, access_log, plain_addresses, key, listeners }
     }
 
-    /// Writes an access log from now on.
+    /// Starts writing the access log to `path`.
     ///
     /// # Errors
-    /// Its thread cannot be started.
+    /// The writer thread cannot be started, or an access log is already open.
     pub fn log_to(&self, path: &Path) -> io::Result<()> {
         let log = AccessLog::open(path.to_owned(), self.metrics.access_log_lost_total.clone())?;
-        self.access_log.set(log).map_err(|_| io::Error::other("there is an access log already"))
+        self.access_log.set(log).map_err(|_| io::Error::other("an access log is already open"))
     }
 
-    /// Counts audio that was sent to a listener outside a [`Visit`].
+    /// Counts audio that was sent to a listener outside a [`RequestRecord`].
     pub fn count_sent(&self, bytes: u64) {
         self.metrics.sent_bytes_total.inc_by(bytes);
     }
 
-    /// An address as it is told. A hash has the form of a private one, since readers of logs want addresses.
+    /// The address to report for a client. A hash is formatted as a private IPv6 address, because log analysers expect
+    /// addresses.
     fn shown(&self, address: IpAddr) -> IpAddr {
         match address.to_canonical() {
             plain if self.plain_addresses => plain,
@@ -74,7 +78,7 @@ impl Reporter {
         }
     }
 
-    /// A number that no other listener has, on any node.
+    /// A listener id that is unique across the cluster.
     fn listener_id(&self) -> u64 {
         self.key.hash_one(self.listeners.fetch_add(1, Ordering::Relaxed))
     }
@@ -94,3 +98,5 @@ mod tests {
         assert_ne!(hashing.shown(one), reporter(false).shown(one));
     }
 }
+
+//~ shown>reported_address addresses_are_hashed_unless_told_otherwise>addresses_are_hashed_by_default

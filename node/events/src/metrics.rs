@@ -11,17 +11,17 @@ use prometheus_client::{
 pub struct Metrics {
     /// Bytes sent to listeners.
     pub sent_bytes_total: Counter,
-    /// Answers of the front, by status.
+    /// HTTP responses, by status code.
     pub responses_total: Family<[(&'static str, u16); 1], Counter>,
-    /// From a listener's request to its answer.
+    /// The time from a listener's request to the response.
     pub listener_wait: Timer,
-    /// How long listeners stayed.
+    /// The duration of listener sessions.
     pub listener_session: Timer,
-    /// How long hooks took to take an event.
+    /// The time to deliver an event to a webhook, including retries.
     pub hook_delivery: Timer,
-    /// Events that a hook did not get.
+    /// Events that were not delivered to a webhook.
     pub hooks_failed_total: Counter,
-    /// Lines that did not reach the access log.
+    /// Access log lines that were dropped.
     pub access_log_lost_total: Counter,
 }
 
@@ -31,23 +31,23 @@ impl Metrics {
         // prometheus-client adds `_total` itself.
         for (name, help, counter) in [
             ("sent_bytes", "Bytes sent to listeners", &self.sent_bytes_total),
-            ("hooks_failed", "Events that a hook did not get", &self.hooks_failed_total),
-            ("access_log_lost", "Lines that did not reach the access log", &self.access_log_lost_total),
+            ("hooks_failed", "Events that were not delivered to a webhook", &self.hooks_failed_total),
+            ("access_log_lost", "Access log lines that were dropped", &self.access_log_lost_total),
         ] {
             registry.register(name, help, counter.clone());
         }
-        registry.register("http_responses", "Answers of the front, by status", self.responses_total.clone());
+        registry.register("http_responses", "HTTP responses, by status code", self.responses_total.clone());
         for (name, help, timer) in self.timers() {
             registry.register(format!("{name}_seconds"), help, timer.histogram.clone());
         }
     }
 
-    /// The timers, with their names and what they mean.
+    /// Each timer with its name and help text.
     pub fn timers(&self) -> [(&'static str, &'static str, &Timer); 3] {
         [
-            ("listener_wait", "From a listener's request to its answer", &self.listener_wait),
-            ("listener_session", "How long listeners stayed", &self.listener_session),
-            ("hook_delivery", "How long a hook took to take an event, with all tries", &self.hook_delivery),
+            ("listener_wait", "Time from a listener's request to the response", &self.listener_wait),
+            ("listener_session", "Duration of listener sessions", &self.listener_session),
+            ("hook_delivery", "Time to deliver an event to a webhook, including retries", &self.hook_delivery),
         ]
     }
 }

@@ -1,4 +1,4 @@
-//! One request, from its head to its end: counted, announced if it is a listener's, and written to the access log.
+//! Accounts for one request: updates the metrics, announces listener events and writes the access log line.
 
 use std::{
     net::IpAddr,
@@ -15,27 +15,29 @@ use serde::{Deserialize, Serialize};
 use super::Reporter;
 use crate::rules::{Details, Event};
 
-/// What is kept of a header, for each of some ten thousand listeners; browsers' names have half of it.
+/// Header values are truncated to this length, because they are kept for tens of thousands of listeners. A browser's
+/// user agent is about half as long.
 const FIELD_CHARS_MAX: usize = 256;
 
-/// A request that is being served. It ends when this is dropped.
+/// The record of a request in flight. Dropping it reports the end of the request.
 #[derive(Serialize, Deserialize)]
 pub struct Visit {
-    /// `None` on its way to the next process.
+    /// `None` while the request is handed over to the next process.
     #[serde(skip)]
     reporter: Option<Arc<Reporter>>,
     from: IpAddr,
     began: SystemTime,
-    /// Request line and referer, where there is an access log.
+    /// The request line and the referer, if there is an access log.
     asked: Option<Box<[String; 2]>>,
     user_agent: Arc<str>,
-    /// `None` until it is answered.
+    /// `None` until the response is sent.
     status: Option<u16>,
     sent_bytes: u64,
     listener: Option<(u64, MountName)>,
 }
 
 impl Visit {
+    /// Starts the record of a request from the client at `from`.
     pub fn begin(reporter: &Arc<Reporter>, from: IpAddr, head: &RequestHead) -> Self {
         let asked =
             |_| Box::new([request_line(head), field(&redact::bare_url(head.header("referer").unwrap_or_default()))]);
@@ -44,7 +46,7 @@ impl Visit {
         visit
     }
 
-    /// That of a listener of HLS, whose requests are in the access log each by itself.
+    /// Starts the record of an HLS session. It gets no access log line, because each of its requests has its own.
     pub fn of_many_requests(reporter: &Arc<Reporter>, from: IpAddr, user_agent: &str) -> Self {
         Self {
             reporter: Some(reporter.clone()),
@@ -58,19 +60,19 @@ impl Visit {
         }
     }
 
-    /// What its program calls itself.
+    /// The client's `User-Agent`, truncated.
     pub fn user_agent(&self) -> Arc<str> {
         self.user_agent.clone()
     }
 
-    /// It is answered with this status and so many bytes.
+    /// Records the response's status and size.
     pub fn answered(&mut self, status: u16, sent_bytes: u64) {
         (self.status, self.sent_bytes) = (Some(status), sent_bytes);
         let Some(reporter) = &self.reporter else { return };
         reporter.metrics.responses_total.get_or_create(&[("code", status)]).inc();
     }
 
-    /// It is answered with these bytes, which begin with a status line, and so many more.
+    /// Records a response from its bytes, which start with the status line. `more_bytes` are sent after them.
     pub fn answered_with(&mut self, answer: &[u8], more_bytes: usize) {
         let code = answer.split(|byte| *byte == b' ').nth(1);
         if let Some(status) = code.and_then(|code| str::from_utf8(code).ok()?.parse().ok()) {
@@ -78,7 +80,7 @@ impl Visit {
         }
     }
 
-    /// It is sent a mount's sound from now on. Who only looks is no listener.
+    /// Records that the client starts to receive a mount's audio. A probe does not count as a listener.
     pub fn listens(mut self, mount: &MountName, is_probe: bool) -> Self {
         self.answered(200, 0);
         if !is_probe && let Some(reporter) = &self.reporter {
@@ -89,26 +91,26 @@ impl Visit {
         self
     }
 
-    /// The listener leaves its mount, and comes to this one.
+    /// Records that the listener was moved to another mount.
     pub fn moves_to(&mut self, mount: &MountName) {
         self.announce(Topic::ListenerOut, Details::default());
         self.listener = self.reporter.as_ref().map(|reporter| (reporter.listener_id(), mount.clone()));
         self.announce(Topic::ListenerIn, Details::default());
     }
 
-    /// It was sent so much more sound.
+    /// Counts audio bytes sent to the listener.
     pub fn sent(&mut self, bytes: u64) {
         self.sent_bytes += bytes;
         let Some(reporter) = &self.reporter else { return };
         reporter.metrics.sent_bytes_total.inc_by(bytes);
     }
 
-    /// The next process has it, and tells of its end.
+    /// Records that the next process has taken over the request, and will report its end.
     pub fn handed_over(&mut self) {
         self.reporter = None;
     }
 
-    /// It comes from the process before.
+    /// Resumes a record that the previous process handed over.
     pub fn resume(&mut self, reporter: &Arc<Reporter>) {
         self.reporter = Some(reporter.clone());
     }
@@ -143,7 +145,7 @@ impl Drop for Visit {
         if let (Some(log), Some([request, referer]), Some(status)) =
             (reporter.access_log.get(), self.asked.as_deref(), self.status)
         {
-            // Icecast's form: Apache's "combined", and the seconds that it lasted.
+            // Icecast's format: Apache's "combined" format, followed by the duration in seconds.
             let (from, time) = (reporter.shown(self.from), Timestamp::now().strftime("%d/%b/%Y:%H:%M:%S %z"));
             let (agent, seconds) = (field(&self.user_agent), stayed.as_secs());
             log.write(format!(
@@ -162,8 +164,10 @@ fn request_line(head: &RequestHead) -> String {
     format!("{} {} {version}", field(&head.method), field(&redact::bare_url(&head.path)).replace(' ', "%20"))
 }
 
-/// Text that can end neither its field nor its line.
+/// Replaces the characters that could end a quoted field or a log line.
 fn field(text: &str) -> String {
     let harmless = |c: char| if sanitize::is_unsafe(c) || matches!(c, '"' | '\\') { '.' } else { c };
     if text.is_empty() { "-".into() } else { text.chars().take(FIELD_CHARS_MAX).map(harmless).collect() }
 }
+
+//~ Visit>RequestRecord of_many_requests>begin_session answered>record_response answered_with>record_raw_response answer>response listens>start_listening moves_to>move_to sent>record_sent handed_over>hand_over stayed>duration

@@ -1,4 +1,4 @@
-//! What happens in a cluster, as hooks and `radioctl events` are told it.
+//! The cluster events that webhooks and `radioctl events` receive. Pure.
 
 mod announcer;
 #[cfg(test)]
@@ -10,45 +10,46 @@ use serde::Serialize;
 
 pub use announcer::Announcer;
 
-/// Something that happened. Its JSON is a contract with other people's programs: fields may be added only.
+/// A cluster event. Third-party programs parse its JSON, so fields may be added but never changed or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Event {
-    /// What.
+    /// The kind of event.
     pub event: Topic,
-    /// Of what: the same at the beginning and the end of a source, a listener or a node's absence. With `event`, it tells a repeat.
+    /// Identifies a source connection, a listener session or a node outage, and is the same in its start and end
+    /// events. Receivers detect duplicates by `id` and `event`.
     pub id: String,
-    /// On which node.
+    /// The name of the node that the event concerns.
     pub node: String,
-    /// What else is known.
+    /// The fields that depend on the kind of event.
     #[serde(flatten)]
     pub details: Details,
 }
 
-/// What only some events have.
+/// The optional fields of an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Details {
-    /// The mount.
+    /// The mount's path.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mount: Option<String>,
-    /// Its new title.
+    /// The mount's new title.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub title: Option<Title>,
-    /// Where the source or the listener comes from.
+    /// The address of the source or listener.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// Its program.
+    /// The user agent of the source or listener.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_agent: Option<String>,
-    /// The dj that sends.
+    /// The DJ that the source logged in as.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dj: Option<String>,
-    /// How long the listener stayed.
+    /// The duration of the listener's session, in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duration_s: Option<u64>,
-    /// What it was sent.
+    /// The bytes sent to the listener.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_bytes: Option<u64>,
-    /// Whether who misses a node has a majority. Without one it may itself be what is cut off.
+    /// Whether the reporting node has a majority. If not, the reporting node may be the one that is partitioned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub majority: Option<bool>,
 }

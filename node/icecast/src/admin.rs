@@ -1,4 +1,4 @@
-//! Asks the local Icecast, as its administrator or as a listener.
+//! Sends admin and listener requests to the local Icecast.
 
 use std::{io, time::Duration};
 
@@ -12,21 +12,23 @@ use tokio::{
 
 use super::{feed::Target, request};
 
-/// How long a page may take; it is on this machine.
+/// The timeout for an admin page. It is short because Icecast runs on this machine.
 const LIMIT: Duration = Duration::from_secs(2);
-/// The longest page that is read: 2 KB for each mount, and room.
+/// The maximum size of an admin page. Each mount takes about 2 KB.
 const PAGE_BYTES_MAX: u64 = 8 << 20;
 
-/// An answer whose head has been read.
+/// A response from Icecast whose head has been read.
 pub struct Answered {
+    /// The connection, from which the rest of the body is read.
     pub stream: TcpStream,
+    /// The status and headers.
     pub head: ForeignAnswer,
-    /// What came with it.
+    /// The body bytes that were read together with the head.
     pub rest: BytesMut,
 }
 
 impl Target {
-    /// Sends a request; the time limit is the caller's.
+    /// Sends a request and reads the response head. The caller sets the timeout.
     pub(super) async fn ask(&self, request: &str) -> io::Result<Answered> {
         let (mut stream, mut read) = (TcpStream::connect(self.address).await?, BytesMut::with_capacity(4_096));
         stream.write_all(request.as_bytes()).await?;
@@ -39,10 +41,10 @@ impl Target {
                 }
             }
         }
-        Err(io::Error::other("it gave no answer"))
+        Err(io::Error::other("Icecast sent no valid response"))
     }
 
-    /// A page below `/admin/`, or what is said in its place.
+    /// Fetches a page below `/admin/`. Returns the body whatever the status is.
     pub(super) async fn admin(&self, page: &str, mount: Option<&str>) -> io::Result<String> {
         let read = async {
             let Answered { stream, head, rest } =
@@ -54,3 +56,5 @@ impl Target {
         timeout(LIMIT, read).await?
     }
 }
+
+//~ LIMIT>PAGE_TIMEOUT Answered>IcecastResponse ask>send

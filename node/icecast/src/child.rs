@@ -1,4 +1,4 @@
-//! The local Icecast as a child process: started, watched, restarted, told of changes, stopped.
+//! Supervises the local Icecast process: starts, monitors, reloads, restarts and stops it.
 
 use std::{
     io,
@@ -26,56 +26,55 @@ use tokio_util::sync::CancellationToken;
 use super::executable::Program;
 use crate::state::{SharedState, State};
 
-/// Waits between restarts: the first (so long that a report, which goes out each second, tells of the crash), and the
-/// longest.
+/// The first and the longest delay before a restart. The first is long enough for a load report, sent every second, to
+/// show the crash.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2_500), Duration::from_secs(30));
-/// After so long without a crash the back-off starts over.
+/// The backoff is reset after Icecast has run this long.
 const STEADY: Duration = Duration::from_secs(60);
-/// How often a port that another program has is looked at.
+/// How often to retry a port that another program is using.
 const PORT_RETRY: Duration = Duration::from_secs(15);
-/// How long it may take until it accepts connections; loaded machines are slow.
+/// How long Icecast may take to accept connections. A loaded machine is slow.
 const READY_LIMIT: Duration = Duration::from_secs(20);
-/// How often readiness is tried.
+/// How often to check whether Icecast accepts connections yet.
 const READY_EVERY: Duration = Duration::from_millis(100);
-/// How often it is asked whether it still answers, and how long it has to. 2.5.0 can stop answering for good after it was told of
-/// a new configuration, and its process lives on.
+/// The interval and timeout of health checks. Icecast 2.5.0 can hang permanently after a reload without exiting.
 pub(super) const ASK_EVERY: Duration = Duration::from_secs(3);
-/// So many questions in a row go unanswered before it is started anew. That lets its listeners go, and a crowd that comes at once
-/// fills its small queue for a quarter of a minute.
+/// Icecast is restarted after this many consecutive failed checks. The number is high because a restart disconnects its
+/// listeners, and a surge of clients can fill its small accept queue for 15 s.
 const UNANSWERED_MAX: u32 = 7;
-/// After so many the status says so, and nobody is sent to it.
+/// After this many consecutive failed checks, the status shows the problem and no client is redirected to Icecast.
 const UNANSWERED_TOLD: u32 = 2;
-/// Changes that come within this time are told at once; Icecast itself looks once a second.
+/// Changes within this time are merged into one reload. Icecast itself checks for a reload once a second.
 const DEBOUNCE: Duration = Duration::from_millis(500);
-/// What it is called in the log.
+/// The program's name in log lines.
 const NAME: &str = "Icecast";
 
-/// What the supervisor needs.
+/// Runs Icecast and restarts it when it exits or hangs.
 pub(super) struct Supervisor {
     pub(super) program: Program,
-    /// Where it will listen, by its configuration.
+    /// The address that Icecast is configured to listen on.
     pub(super) listen: SocketAddr,
-    /// The text of its configuration.
+    /// The contents of `icecast.xml`.
     pub(super) config: watch::Receiver<String>,
     pub(super) state: SharedState,
     pub(super) starts: prometheus_client::metrics::counter::Counter,
     pub(super) stop: CancellationToken,
-    /// [`ASK_EVERY`], except in tests.
+    /// [`HEALTH_CHECK_INTERVAL`], except in tests.
     pub(super) ask_every: Duration,
 }
 
 /// How one run of the child ended.
 enum Ended {
-    /// We were told to stop.
+    /// The node is stopping.
     Stopped,
-    /// By itself, and why as far as is known.
+    /// Icecast exited, hung or failed to start. Holds the reason.
     Exited(String),
-    /// It was not even started; whose port it is.
+    /// Icecast was not started because its port is in use. Holds a description of the port's owner.
     PortTaken(String),
 }
 
 impl Supervisor {
-    /// Runs until told to stop.
+    /// Runs until `stop` is cancelled.
     pub(super) async fn run(&mut self) {
         let mut wait = BACK_OFF.0;
         loop {
@@ -93,7 +92,7 @@ impl Supervisor {
                 Ended::Exited(reason) => {
                     let pause = jittered(wait);
                     wait = (wait * 2).min(BACK_OFF.1);
-                    tracing::warn!(%reason, wait_ms = pause.as_millis(), "the local Icecast ended; starting it again");
+                    tracing::warn!(%reason, wait_ms = pause.as_millis(), "the local Icecast exited; restarting it");
                     self.state.set(State::Restarting { at: Instant::now() + pause, reason });
                     pause
                 }
@@ -107,7 +106,7 @@ impl Supervisor {
     }
 
     async fn run_once(&mut self) -> Ended {
-        // Never grab or share a port: whoever has it is somebody else's.
+        // Never take over or share a port that another program is using.
         if let Err(error) = StdListener::bind(self.listen) {
             return match error.kind() {
                 io::ErrorKind::AddrInUse => Ended::PortTaken(port_owner::explain(self.listen, error).await),
@@ -115,16 +114,16 @@ impl Supervisor {
             };
         }
         if let Err(error) = self.write_config().await {
-            return Ended::Exited(format!("its configuration cannot be written: {error}"));
+            return Ended::Exited(format!("cannot write the configuration: {error}"));
         }
         self.state.set(State::Starting);
         let (mut child, _keeper) = match spawn_kept(self.program.command()).await {
             Ok(pair) => pair,
-            Err(error) => return Ended::Exited(format!("it cannot be started: {error}")),
+            Err(error) => return Ended::Exited(format!("cannot start the program: {error}")),
         };
         self.starts.inc();
         let last = LastLine::default();
-        // Both end with the child's pipes.
+        // Both tasks end when the child's pipes close.
         let out = child.stdout.take().map(|pipe| tokio::spawn(follow(NAME, pipe, last.clone())));
         let err = child.stderr.take().map(|pipe| tokio::spawn(follow(NAME, pipe, last.clone())));
         let ended = self.watch(&mut child).await;
@@ -137,7 +136,7 @@ impl Supervisor {
         }
         match ended {
             Ended::Exited(reason) => {
-                // On its pipe where the configuration is wrong, in its log where it ran.
+                // Icecast prints configuration errors to its output, and writes later errors to its log.
                 let said = match last.get() {
                     line if line.is_empty() => self.last_log_line().await,
                     line => Some(line),
@@ -148,7 +147,7 @@ impl Supervisor {
         }
     }
 
-    /// Writes the newest configuration, where a slow disk holds nobody up.
+    /// Writes the newest configuration on a blocking thread, so that a slow disk delays no other task.
     async fn write_config(&mut self) -> io::Result<()> {
         let (program, text) = (self.program.clone(), self.config.latest());
         tokio::task::spawn_blocking(move || program.write_config(&text)).await.map_err(io::Error::other)?
@@ -161,8 +160,8 @@ impl Supervisor {
 
     async fn watch(&mut self, child: &mut Child) -> Ended {
         let ready = wait_ready(self.listen);
-        let mute = mute(self.listen, self.ask_every, self.state.clone());
-        tokio::pin!(ready, mute);
+        let hung = mute(self.listen, self.ask_every, self.state.clone());
+        tokio::pin!(ready, hung);
         let mut is_ready = false;
         let mut configured = true;
         loop {
@@ -175,18 +174,18 @@ impl Supervisor {
                 came = &mut ready, if !is_ready => {
                     if !came {
                         end(NAME, child).await;
-                        return Ended::Exited(format!("it did not listen on {} in {READY_LIMIT:?}", self.listen));
+                        return Ended::Exited(format!("not listening on {} after {READY_LIMIT:?}", self.listen));
                     }
                     is_ready = true;
                     self.state.set(State::Running);
                 }
-                () = &mut mute, if is_ready => {
+                () = &mut hung, if is_ready => {
                     end(NAME, child).await;
-                    return Ended::Exited(format!("it answered nobody on {} any more", self.listen));
+                    return Ended::Exited(format!("stopped responding on {}", self.listen));
                 }
                 changed = self.config.changed(), if configured => match changed {
                     Ok(()) => self.tell_change(child).await,
-                    // Nobody changes it any more; the child runs on.
+                    // The configuration task has ended. Icecast keeps running.
                     Err(_) => configured = false,
                 },
             }
@@ -196,7 +195,7 @@ impl Supervisor {
     async fn tell_change(&mut self, child: &Child) {
         sleep(DEBOUNCE).await;
         if let Err(error) = self.write_config().await {
-            tracing::warn!(%error, "Icecast's new configuration cannot be written; it keeps the old one");
+            tracing::warn!(%error, "cannot write the new Icecast configuration; the old one stays in use");
             return;
         }
         signal(NAME, child, Signal::HUP);
@@ -215,7 +214,7 @@ async fn wait_ready(listen: SocketAddr) -> bool {
     false
 }
 
-/// Returns when it has left many questions in a row unanswered.
+/// Runs health checks, and returns after [`FAILED_CHECKS_MAX`] consecutive failures.
 async fn mute(listen: SocketAddr, every: Duration, state: SharedState) {
     let (target, mut unanswered) = (reachable(listen), 0);
     while unanswered < UNANSWERED_MAX {
@@ -225,7 +224,8 @@ async fn mute(listen: SocketAddr, every: Duration, state: SharedState) {
     }
 }
 
-/// Whether it says anything, if only that there is no such file. It is asked for one that it has, or it would log a warning each time.
+/// Succeeds on any response, even a 404. It requests a file that exists, because Icecast logs a warning for each
+/// missing one.
 async fn answers(target: SocketAddr) -> io::Result<()> {
     let mut stream = TcpStream::connect(target).await?;
     stream.write_all(b"GET /style.css HTTP/1.0\r\n\r\n").await?;
@@ -235,3 +235,5 @@ async fn answers(target: SocketAddr) -> io::Result<()> {
 #[cfg(test)]
 #[path = "child_tests.rs"]
 mod tests;
+
+//~ Supervisor>ChildSupervisor Ended>RunOutcome STEADY>STABLE_AFTER READY_LIMIT>READY_TIMEOUT READY_EVERY>READY_POLL_INTERVAL ASK_EVERY>HEALTH_CHECK_INTERVAL ask_every>health_check_interval UNANSWERED_MAX>FAILED_CHECKS_MAX UNANSWERED_TOLD>FAILED_CHECKS_WARN unanswered>failures said>last_line tell_change>reload mute>wait_until_hung answers>health_check came>is_listening

@@ -1,4 +1,4 @@
-//! The supervisor with small programs in Icecast's place; the real one is in `tests/icecast`.
+//! Tests the supervisor with shell scripts in place of Icecast. `live_tests` uses the real program.
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt, path::Path};
 
@@ -23,13 +23,13 @@ fn free_port() -> SocketAddr {
 }
 
 impl Rig {
-    /// A supervisor of a shell script, which runs in the child's folder.
+    /// Starts a supervisor for a shell script, which runs in the child's directory.
     fn start(script: &str, listen: SocketAddr) -> Self {
         Self::start_asking(script, listen, ASK_EVERY)
     }
 
     fn start_asking(script: &str, listen: SocketAddr, ask_every: Duration) -> Self {
-        // The child may be another user, who must reach the script.
+        // The child may run as another user, who needs access to the script.
         let dir = tempfile::tempdir().unwrap();
         fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
         let path = dir.path().join("program");
@@ -54,7 +54,7 @@ impl Rig {
     async fn until(&self, what: &str, mut test: impl FnMut(&Self) -> bool) {
         let began = Instant::now();
         while !test(self) {
-            assert!(began.elapsed() < PATIENCE, "{what} did not come; it is {}", self.state.get());
+            assert!(began.elapsed() < PATIENCE, "timed out waiting for {what}; the state is {}", self.state.get());
             sleep(Duration::from_millis(20)).await;
         }
     }
@@ -65,12 +65,12 @@ impl Rig {
 
     async fn stop(mut self) -> SharedState {
         self.stop.cancel();
-        timeout(PATIENCE, self.task.take().unwrap()).await.expect("it stops").unwrap();
+        timeout(PATIENCE, self.task.take().unwrap()).await.expect("the supervisor stops").unwrap();
         self.state.clone()
     }
 }
 
-/// Who plays the open port while the script plays the process.
+/// Opens the port on the script's behalf once the script has started.
 fn listens_later(address: SocketAddr, started: &Path) -> std::thread::JoinHandle<TcpListener> {
     let started = started.to_owned();
     std::thread::spawn(move || {
@@ -109,7 +109,7 @@ async fn ready_is_running_a_change_is_a_hang_up_and_stop_is_gentle() {
     assert_eq!(rig.starts.get(), 1);
     let mut rig = rig;
     rig.stop.cancel();
-    timeout(PATIENCE, rig.task.take().unwrap()).await.expect("it stops").unwrap();
+    timeout(PATIENCE, rig.task.take().unwrap()).await.expect("the supervisor stops").unwrap();
     assert_eq!(rig.said("term"), "bye\n");
     assert_eq!(rig.state.get(), State::Off);
 }
@@ -123,17 +123,18 @@ async fn who_ignores_the_end_is_killed() {
     drop(port.join().unwrap());
     let began = Instant::now();
     rig.stop().await;
-    assert!(began.elapsed() >= TERM_LIMIT, "it was given its time");
+    assert!(began.elapsed() >= TERM_LIMIT, "the child gets its grace period");
 }
 
-/// Icecast 2.5.0 answered nobody after a new configuration, and lived: port 8000 was closed until somebody came.
+/// Icecast 2.5.0 can hang after a reload without exiting, which would leave port 8000 dead until an operator restarts
+/// it.
 #[tokio::test]
 async fn one_that_lives_and_answers_nobody_is_started_anew() {
     let listen = free_port();
     let script = "touch started; while :; do sleep 0.05; done";
     let rig = Rig::start_asking(script, listen, Duration::from_millis(20));
     let port = listens_later(listen, &rig.dir.path().join("icecast/started"));
-    rig.until("the reason", |rig| rig.state.get().to_string().contains("answered nobody")).await;
+    rig.until("the reason", |rig| rig.state.get().to_string().contains("stopped responding")).await;
     drop(port.join().unwrap());
     rig.stop().await;
 }
@@ -142,8 +143,11 @@ async fn one_that_lives_and_answers_nobody_is_started_anew() {
 async fn another_programs_port_is_never_grabbed() {
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let rig = Rig::start("touch started; sleep 60", other.local_addr().unwrap());
-    rig.until("the words", |rig| matches!(rig.state.get(), State::PortTaken { listen, .. } if listen == rig.listen))
-        .await;
+    rig.until(
+        "the port conflict",
+        |rig| matches!(rig.state.get(), State::PortTaken { listen, .. } if listen == rig.listen),
+    )
+    .await;
     assert_eq!(rig.starts.get(), 0);
     assert!(!rig.dir.path().join("icecast/started").exists());
     rig.stop().await;
@@ -156,3 +160,5 @@ async fn a_program_that_is_not_there_is_said_so() {
     rig.until("a reason", |rig| matches!(rig.state.get(), State::Restarting { .. })).await;
     rig.stop().await;
 }
+
+//~ PATIENCE>TIMEOUT Rig>Fixture rig>fixture said>read_file start_asking>start_with_interval ask_every>health_check_interval listens_later>listen_once_started words>status a_crash_is_restarted_with_its_reason>crash_is_reported_and_restarted ready_is_running_a_change_is_a_hang_up_and_stop_is_gentle>reload_sends_sighup_and_stop_sends_sigterm who_ignores_the_end_is_killed>child_that_ignores_sigterm_is_killed one_that_lives_and_answers_nobody_is_started_anew>hung_child_is_restarted another_programs_port_is_never_grabbed>child_is_not_started_on_a_port_in_use a_program_that_is_not_there_is_said_so>missing_program_is_reported

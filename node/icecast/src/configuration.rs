@@ -1,4 +1,4 @@
-//! What the local Icecast is told: its configuration follows the mounts.
+//! Regenerates the local Icecast's configuration when mounts or settings change.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,12 +24,12 @@ const PAUSE_FACTOR: u32 = 4;
 /// The longest that a change waits for that pause.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// What the configuration hangs on besides the node's options. Views change all the time, and this seldom.
+/// The parts of the cluster view that the configuration depends on. They change far less often than the view.
 #[derive(Clone, Default)]
 pub(super) struct Wanted {
     mounts: SharedMap<MountName, Arc<Mount>>,
     settings: Arc<ClusterSettings>,
-    /// Of mounts with a burst of their own, which is in milliseconds here and in bytes there.
+    /// The bit rates of mounts that set their own burst, to convert the burst from milliseconds to Icecast's bytes.
     bitrates_bits_per_s: BTreeMap<MountName, u64>,
     relays: BTreeSet<MountName>,
     inlets: BTreeSet<MountName>,
@@ -38,7 +38,7 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    /// Takes a view in; whether something changed.
+    /// Updates the inputs from a view. Returns whether they changed.
     pub(super) fn update(&mut self, view: &ClusterView) -> bool {
         let catalog = &view.catalog;
         let changed = !catalog.mounts.ptr_eq(&self.mounts)
@@ -51,7 +51,7 @@ impl Wanted {
             (self.mounts, self.settings, self.members) =
                 (catalog.mounts.clone(), view.settings.clone(), catalog.members.len());
         }
-        // Measured once for a mount as it is: a bit rate wavers, and each reload is a risk.
+        // A bit rate is sampled once per version of a mount, because it fluctuates and every reload is a risk.
         let measured = self.bitrates_bits_per_s.len();
         let here = view.loads.get(&view.me).into_iter().flat_map(|heard| &heard.load.mounts);
         for (name, log) in here.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
@@ -62,7 +62,8 @@ impl Wanted {
         changed || self.bitrates_bits_per_s.len() > measured
     }
 
-    /// Icecast has one for all mounts, and drops their listeners with a source that says nothing for so long.
+    /// The longest hold of any mount, plus a margin. Icecast has one source timeout for all mounts, and disconnects a
+    /// mount's listeners when it expires.
     fn source_timeout_s(&self) -> u32 {
         let holds = self.mounts.values().map(|mount| fallback::hold_of(mount, &self.mounts, &self.settings));
         let longest = holds.fold(self.settings.hold, Ord::max);
@@ -70,12 +71,12 @@ impl Wanted {
     }
 }
 
-/// Writes the configuration, and anew whenever another one is wanted; for ever.
+/// Generates the configuration, and regenerates it whenever its inputs change.
 pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wanted: &mut Wanted, reloads: &Reloads) {
     let (mut views, mut asked_at) = (ctx.view.watch(), None);
     views.mark_changed();
     while views.changed().await.is_ok() {
-        // With each start it may be another version.
+        // Icecast may have been upgraded, so its version is checked after each start.
         let starts = ctx.metrics.icecast_starts_total.get().max(1);
         let is_new = asked_at.replace(starts) != Some(starts);
         if is_new {
@@ -88,7 +89,7 @@ pub(super) async fn configure(ctx: &Context, share: &str, target: &Target, wante
             let (began, own) = (Instant::now(), (ctx.config.clone(), share.to_owned(), target.clone(), wanted.clone()));
             match spawn_blocking(move || configuration(&own.0, &own.1, &own.2, &own.3)).await {
                 Ok(text) => reloads.want(text, view.catalog.revision.unsigned_abs()),
-                Err(error) => tracing::error!(%error, "Icecast's configuration could not be generated"),
+                Err(error) => tracing::error!(%error, "cannot generate the Icecast configuration"),
             }
             sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
         }
@@ -114,7 +115,7 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, wante
         source_timeout_s: wanted.source_timeout_s(),
         front: config.http_listen.first().map(|front| reachable(*front)),
         base_dir: share.to_owned(),
-        // Its own folder, which is its working directory.
+        // Icecast's working directory.
         log_dir: ".".to_owned(),
         web_root: format!("{share}/web"),
         admin_root: format!("{share}/admin"),
@@ -141,3 +142,5 @@ mod tests {
         assert_eq!(timeout_s(Mount { hold_ms: Some(600_000), ..Mount::default() }), 615);
     }
 }
+
+//~ Wanted>ConfigInputs wanted>inputs asked_at>version_checked_at heard>report here>local_mounts icecast_bears_a_silent_feed_until_the_latest_fallback_has_begun>source_timeout_covers_the_longest_hold

@@ -1,4 +1,4 @@
-//! Where the program is, whom it runs as, and how it is started.
+//! The Icecast executable: its path, user, files and command line.
 
 use std::{
     fs,
@@ -10,34 +10,34 @@ use std::{
 use autoradio_runtime::child::{User, command, folder, user};
 use tokio::process::Command;
 
-/// Debian's name of the program, and of the user that its package makes; and the program's elsewhere.
+/// The program's name on Debian, which is also the name of its user there, and its name on other systems.
 pub(super) const PROGRAMS: [&str; 2] = ["icecast2", "icecast"];
-/// The generated configuration, in the child's folder.
+/// The generated configuration, in the child's directory.
 const CONFIG_FILE: &str = "icecast.xml";
-/// Where it writes what goes wrong, in the same folder.
+/// Icecast's error log, in the child's directory.
 const LOG_FILE: &str = "error.log";
-/// How much of the log's end is looked at, in bytes.
+/// How many bytes are read from the end of the error log.
 const MAX_LOG_TAIL: u64 = 4_096;
-/// The longest line repeated, in characters.
+/// The maximum length of a quoted log line, in characters.
 const MAX_LOG_LINE: usize = 400;
 
-/// An Icecast that can be started.
+/// An installed Icecast.
 #[derive(Clone, Debug)]
 pub(super) struct Program {
     path: PathBuf,
-    /// The child's own folder: its configuration and its log. It is the child's working directory, so that the
-    /// folders above it may be closed to the child's user.
+    /// Holds the configuration and the logs. It is the child's working directory, so the child's user needs no access
+    /// to the parent directories.
     dir: PathBuf,
     user: Option<User>,
 }
 
 impl Program {
     pub(super) fn new(path: PathBuf, dir: PathBuf) -> Self {
-        // Icecast refuses root.
+        // Icecast refuses to run as root.
         Self { path, dir, user: user(&[PROGRAMS[0]]) }
     }
 
-    /// Writes the configuration, readable by the child alone, and whole or not at all.
+    /// Writes the configuration atomically. Only the child's user can read it.
     pub(super) fn write_config(&self, text: &str) -> io::Result<()> {
         folder(&self.dir, self.user.as_ref())?;
         let temporary = self.dir.join("icecast.xml.new");
@@ -53,7 +53,7 @@ impl Program {
         fs::rename(&temporary, self.dir.join(CONFIG_FILE))
     }
 
-    /// The end of its error log, which is where Icecast says why it gave up.
+    /// The last line of the error log, where Icecast records why it exited.
     pub(super) fn last_log_line(&self) -> Option<String> {
         let mut file = fs::File::open(self.dir.join(LOG_FILE)).ok()?;
         let length = file.metadata().ok()?.len();
@@ -65,10 +65,11 @@ impl Program {
         Some(line.chars().filter(|c| !c.is_control()).take(MAX_LOG_LINE).collect())
     }
 
-    /// The command that runs it in the foreground.
+    /// The command that runs Icecast in the foreground.
     pub(super) fn command(&self) -> Command {
         let mut command = command(&self.path, &["-c", CONFIG_FILE], &self.dir, self.user.as_ref());
-        // It asks the daemon about passwords by libcurl, which would send them to the machine's proxy.
+        // Icecast checks passwords with the daemon through libcurl, which would otherwise send them to the system's
+        // HTTP proxy.
         command.env("no_proxy", "*");
         command
     }
@@ -92,3 +93,5 @@ mod tests {
         assert_eq!(fs::metadata(dir.path().join("icecast")).unwrap().permissions().mode() & 0o777, 0o700);
     }
 }
+
+//~ the_configuration_is_for_the_child_alone>only_the_child_can_read_the_configuration

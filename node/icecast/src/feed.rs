@@ -1,4 +1,4 @@
-//! One mount into the local Icecast: a source connection that carries what a listener gets.
+//! Feeds one mount to the local Icecast over a source connection, with the same bytes that a listener receives.
 
 use std::{
     net::SocketAddr,
@@ -21,49 +21,49 @@ use tokio_util::sync::CancellationToken;
 use super::{request, secrets::Secrets};
 use crate::rules::Layout;
 
-/// How long connecting, one write or one answer may take; it is on this machine.
+/// The timeout for connecting, for one write and for one response.
 const IO_LIMIT: Duration = Duration::from_secs(10);
-/// Waits between connections: the first, and the longest (Icecast's own restart takes about a second).
+/// The first and the longest delay before reconnecting. Icecast takes about a second to restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(5));
-/// Titles that are told at a time, each over a connection of its own; Icecast answers within a millisecond.
+/// The maximum number of concurrent title updates. Each has its own connection, and takes Icecast about a millisecond.
 const TITLES_MAX: usize = 16;
-/// The longest head taken as an answer.
+/// The maximum size of a response head, in bytes.
 const MAX_ANSWER: usize = 8_192;
 
-/// What comes out of a mount's log.
+/// An item read from a mount's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Bytes to send, in order; about a second's worth at most.
+    /// Audio to send in order, at most about one second.
     Audio(Vec<Bytes>),
-    /// A new title. In its place for MP3 and AAC; Ogg and WebM carry their own.
+    /// A new title, at its position in an MP3 or AAC stream. Ogg and WebM carry titles in the stream.
     Title(Title),
-    /// A stream of another type or format begins: Icecast takes that in a new connection only.
+    /// The content type or format changes. Icecast needs a new connection for that.
     NewType,
     /// The mount was deleted, or had no frames for longer than its hold.
     End,
 }
 
-/// How a stream begins.
+/// The metadata that a source connection starts with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Beginning {
     /// The MIME type.
     pub content_type: String,
-    /// What the source says of itself: `name`, `genre`, `bitrate`, …
+    /// The source's `ice-*` headers: `name`, `genre`, `bitrate`, …
     pub ice: Vec<(String, String)>,
-    /// The title now.
+    /// The current title.
     pub title: Title,
 }
 
 /// A reader of a mount's log.
 #[async_trait::async_trait]
 pub(crate) trait Tap: Send {
-    /// Starts anew with the chain's headers and a join point; waits until there is one. `None`: the mount is gone.
+    /// Waits for a join point and restarts there, with the stream's headers first. Returns `None` if the mount is gone.
     async fn begin(&mut self) -> Option<Beginning>;
-    /// What comes next.
+    /// Waits for the next item.
     async fn next(&mut self) -> Next;
 }
 
-/// Where to.
+/// The address and credentials of the local Icecast.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) address: SocketAddr,
@@ -74,7 +74,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// The Icecast that listens there, and has these passwords; connections to it are counted.
+    /// `connections` counts the source connections that Icecast accepts.
     pub(super) fn new(address: SocketAddr, secrets: Secrets, layout: Layout, connections: Counter) -> Self {
         Self { address, secrets, layout, connections, titles: Arc::new(Semaphore::new(TITLES_MAX)) }
     }
@@ -83,17 +83,17 @@ impl Target {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 enum FeedError {
-    #[error("{0} took more than {IO_LIMIT:?}")]
+    #[error("{0} timed out after {IO_LIMIT:?}")]
     Slow(&'static str),
     #[error("{0}")]
     Io(#[from] std::io::Error),
-    #[error("Icecast answered {0:?}")]
+    #[error("Icecast rejected the source: {0:?}")]
     Refused(String),
     #[error("Icecast closed the connection")]
     Closed,
 }
 
-/// Feeds one mount until it ends or `stop` is cancelled, with a new connection wherever one breaks.
+/// Feeds one mount until it ends or `stop` is cancelled. Reconnects if the connection breaks.
 pub(super) async fn feed(mount: String, mut tap: impl Tap, target: Target, stop: CancellationToken) {
     tokio::select! {
         () = feed_for_ever(&mount, &mut tap, &target) => {}
@@ -109,8 +109,8 @@ async fn feed_for_ever(mount: &str, tap: &mut impl Tap, target: &Target) {
             Ok(Next::End) => {}
             Ok(_) => continue,
             Err(error) => {
-                // Usually Icecast is just being restarted, which is said elsewhere.
-                tracing::debug!(mount, %error, "the feed to the local Icecast broke; connecting again");
+                // Usually Icecast is restarting, which its supervisor logs.
+                tracing::debug!(mount, %error, "the feed to the local Icecast failed; reconnecting");
                 if began.elapsed() > BACK_OFF.1 {
                     wait = BACK_OFF.0;
                 }
@@ -121,12 +121,13 @@ async fn feed_for_ever(mount: &str, tap: &mut impl Tap, target: &Target) {
     }
 }
 
-/// One connection: gives `End` or `NewType`, or why it broke.
+/// Feeds the mount over one connection. Returns `End` or `NewType`, unless the connection breaks.
 async fn feed_once(mount: &str, tap: &mut impl Tap, target: &Target, beginning: &Beginning) -> Result<Next, FeedError> {
     let mut stream = limit("connecting", TcpStream::connect(target.address)).await?;
     let head = request::source(mount, target.address, &target.secrets.source, beginning);
     limit("sending the head", stream.write_all(head.as_bytes())).await?;
-    let answer = timeout(IO_LIMIT, read_head(&mut stream)).await.map_err(|_| FeedError::Slow("its answer"))??;
+    let answer =
+        timeout(IO_LIMIT, read_head(&mut stream)).await.map_err(|_| FeedError::Slow("reading the response"))??;
     if request::status(&answer) != Some(200) {
         return Err(FeedError::Refused(answer.lines().next().unwrap_or_default().to_owned()));
     }
@@ -140,7 +141,7 @@ async fn feed_once(mount: &str, tap: &mut impl Tap, target: &Target, beginning: 
     loop {
         let next = tokio::select! {
             next = tap.next() => next,
-            // It says nothing more; the end of its side is the end of the connection.
+            // Icecast sends nothing after its response, so a completed read means that it closed the connection.
             _ = reader.read(&mut byte) => return Err(FeedError::Closed),
         };
         match next {
@@ -172,7 +173,7 @@ async fn read_head(stream: &mut TcpStream) -> Result<String, FeedError> {
     if head.is_empty() { Err(FeedError::Closed) } else { Ok(String::from_utf8_lossy(&head).into_owned()) }
 }
 
-/// A title that Icecast does not take is no reason to stop the music.
+/// Sends a title update. A failure is only logged, so that the audio continues.
 async fn set_title(mount: &str, target: &Target, title: &Title) {
     let ask = async {
         let _place = target.titles.acquire().await.map_err(std::io::Error::other)?;
@@ -181,15 +182,17 @@ async fn set_title(mount: &str, target: &Target, title: &Title) {
         stream.write_all(head.as_bytes()).await?;
         read_head(&mut stream).await
     };
-    // Shorter than the burst of any player: the audio waits meanwhile.
+    // The audio waits for this request, so the timeout is shorter than any player's buffer.
     match timeout(Duration::from_secs(2), ask).await {
         Ok(Ok(answer)) if request::status(&answer) == Some(200) => {}
-        Ok(Ok(answer)) => tracing::debug!(mount, answer = answer.lines().next(), "Icecast refused a title"),
-        Ok(Err(error)) => tracing::debug!(mount, %error, "a title could not be told to Icecast"),
-        Err(_) => tracing::debug!(mount, "Icecast did not answer to a title"),
+        Ok(Ok(answer)) => tracing::debug!(mount, answer = answer.lines().next(), "Icecast rejected a title update"),
+        Ok(Err(error)) => tracing::debug!(mount, %error, "cannot send a title update to Icecast"),
+        Err(_) => tracing::debug!(mount, "a title update to Icecast timed out"),
     }
 }
 
 #[cfg(test)]
 #[path = "feed_tests.rs"]
 mod tests;
+
+//~ IO_LIMIT>IO_TIMEOUT MAX_ANSWER>RESPONSE_BYTES_MAX Next>FeedItem Beginning>StreamStart beginning>start Slow>TimedOut Refused>Rejected feed_for_ever>feed_with_retries limit>with_timeout pieces>chunks piece>chunk _place>_permit ask>update answer>response titled>sends_titles

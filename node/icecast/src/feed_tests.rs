@@ -1,4 +1,4 @@
-//! The feed against a small Icecast made here; the real one is in `live_tests`.
+//! Tests the feed against a mock Icecast. `live_tests` uses the real program.
 
 use std::sync::{Arc, Mutex};
 
@@ -34,7 +34,7 @@ impl Tap for TestTap {
     }
 }
 
-/// Takes sources and titles; each connection's bytes are one entry.
+/// The bytes that the mock received, one entry per connection.
 #[derive(Clone, Default)]
 struct Heard(Arc<Mutex<Vec<String>>>);
 
@@ -42,13 +42,13 @@ impl Heard {
     async fn until(&self, what: &str, mut test: impl FnMut(&[String]) -> bool) {
         let began = Instant::now();
         while !test(&self.0.lock().unwrap()) {
-            assert!(began.elapsed() < PATIENCE, "{what} did not come: {:#?}", self.0.lock().unwrap());
+            assert!(began.elapsed() < PATIENCE, "timed out waiting for {what}: {:#?}", self.0.lock().unwrap());
             sleep(Duration::from_millis(10)).await;
         }
     }
 }
 
-/// Closes each source connection that has heard "hang up".
+/// Accepts sources and title updates. Closes a source connection when it receives "hang up".
 async fn small_icecast(listener: TcpListener, heard: Heard) {
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
@@ -114,11 +114,11 @@ async fn a_feed_goes_on_through_breaks_and_new_types() {
             all.iter().any(|c| c.contains("Content-Type: application/ogg\r\n") && c.ends_with("\r\n\r\nthree"))
         })
         .await;
-    heard.until("the end of the old", |all| all.iter().any(|c| c.ends_with("two <closed>"))).await;
+    heard.until("the old connection to close", |all| all.iter().any(|c| c.ends_with("two <closed>"))).await;
     let titles = heard.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count();
     log.send(Next::Title("in the stream".into())).await.unwrap();
     drop(log);
-    timeout(PATIENCE, task).await.expect("the end of the log is the end of the feed").unwrap();
+    timeout(PATIENCE, task).await.expect("the feed ends when the log ends").unwrap();
     assert_eq!(
         heard.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count(),
         titles,
@@ -138,5 +138,7 @@ async fn a_feed_stops_when_told_to_even_without_an_icecast() {
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));
     sleep(Duration::from_millis(50)).await;
     stop.cancel();
-    timeout(PATIENCE, task).await.expect("it stops").unwrap();
+    timeout(PATIENCE, task).await.expect("the feed stops").unwrap();
 }
+
+//~ PATIENCE>TIMEOUT Heard>RequestLog heard>requests small_icecast>mock_icecast a_feed_goes_on_through_breaks_and_new_types>feed_reconnects_after_a_disconnect_or_a_new_type a_feed_stops_when_told_to_even_without_an_icecast>feed_stops_while_icecast_is_down

@@ -1,4 +1,4 @@
-//! All feeds of the local Icecast: one for each mount that is live here.
+//! Runs one feed to the local Icecast for each mount that is live on this node.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,11 +12,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::feed::{Tap, Target, feed};
 
-/// How often is looked whether a feed has ended by itself whose mount is live again.
+/// How often to check for a feed that has ended although its mount is live again.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// Keeps one feed for each mount of `live`, of at most `places` of them, until `stop` is cancelled. `tap` opens a mount's
-/// log; where it gives `None`, the mount is tried again later.
+/// Keeps one feed running for each mount in `live`, up to `places` feeds, until `stop` is cancelled. `tap` opens a
+/// mount's log. If it returns `None`, the mount is retried later.
 pub(super) async fn run<T: Tap + 'static>(
     target: &Target,
     places: usize,
@@ -32,7 +32,7 @@ pub(super) async fn run<T: Tap + 'static>(
     loop {
         let wanted = live.latest();
         feeds.retain(|name, (stop, task)| {
-            // A feed that ended by itself may begin anew.
+            // Removing a finished feed lets it restart below.
             let keep = wanted.contains(name) && !task.is_finished();
             if !keep {
                 stop.cancel();
@@ -43,7 +43,7 @@ pub(super) async fn run<T: Tap + 'static>(
         if full && !was_full {
             tracing::warn!(
                 places,
-                "more mounts are live than the local Icecast can be fed with: it has not all of them"
+                "more mounts are live than the feed limit allows; some are not fed to the local Icecast"
             );
         }
         for name in wanted {
@@ -67,3 +67,5 @@ pub(super) async fn run<T: Tap + 'static>(
         }
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL

@@ -1,4 +1,5 @@
-//! Encoders that send to the local Icecast: the daemon hears each there, as its only listener.
+//! Receives audio from encoders that connect to the local Icecast. An *inlet* is the hidden Icecast mount that such an
+//! encoder sends to. The daemon is its only listener.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -19,32 +20,35 @@ use tokio::{
 use super::{admin::Answered, feed::Target, request};
 use crate::rules::{LOGIN_USER, Layout};
 
-/// How long an encoder that was let in has until its first sound, and one that was cut off until it is gone.
+/// How long to wait for an accepted encoder's first audio, or for a kicked encoder to disconnect.
 const LIMIT: Duration = Duration::from_secs(10);
-/// Waits between two questions meanwhile: the first, and the longest.
+/// The first and the longest delay between polls of Icecast.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
-/// How long a reload is waited for by who is to be sent to a new mount.
+/// How long a redirect to a new mount waits for Icecast to reload.
 const RELOAD_LIMIT: Duration = Duration::from_secs(4);
-const UNPOISONED: &str = "nothing panics while it holds the inlets";
+const UNPOISONED: &str = "the inlet lock is never poisoned";
 
-/// The ways in of an Icecast that takes sources. Cheap to clone.
+/// The inlets of an Icecast that accepts sources. Cheap to clone.
 #[derive(Clone)]
 pub struct Inlets {
     target: Target,
     configured: watch::Receiver<u64>,
-    /// Who sends, by mount.
+    /// The encoder that holds each mount's inlet.
     taken: Arc<Mutex<BTreeMap<MountName, Holder>>>,
 }
 
-/// Who has an inlet.
+/// The encoder that holds an inlet.
 #[derive(Clone)]
 pub struct Holder {
+    /// The user name that the encoder logged in with.
     pub user: String,
-    /// What he is heard over, once he is: it tells when he sent last, also while he is not on air.
+    /// The socket on which the daemon reads the encoder's audio, once connected. It shows when the encoder last sent
+    /// data, even while the encoder is not on air.
     pub socket: Option<Arc<Socket>>,
 }
 
-/// One mount's, which is one encoder's until it is dropped: Icecast does not say whose sound it has, nor whom it cuts off.
+/// Guard that reserves a mount's inlet for one encoder. It is exclusive because Icecast does not identify the encoder
+/// whose audio it serves or that it kicks.
 pub struct Inlet {
     all: Inlets,
     mount: MountName,
@@ -55,13 +59,13 @@ impl Inlets {
         Self { target, configured, taken: Arc::default() }
     }
 
-    /// Gives Icecast a moment to learn of a mount that was created at this revision; whether it has.
+    /// Waits briefly until Icecast has loaded the mount that was created at revision `created`. Returns whether it has.
     pub async fn knows_mount(&self, created: u64) -> bool {
         let knows = |revision: &u64| *revision >= created;
         self.configured.look(knows) || timeout(RELOAD_LIMIT, self.configured.clone().until(knows)).await.is_ok()
     }
 
-    /// Whether these are the credentials with which Icecast asks.
+    /// Whether these are the credentials that Icecast uses for its authentication requests.
     pub fn is_icecast(&self, user: &str, password: &str) -> bool {
         self.target.secrets.login.is(password) && user == LOGIN_USER
     }
@@ -71,7 +75,7 @@ impl Inlets {
         self.target.secrets.source.is(password)
     }
 
-    /// A mount's inlet; `None` while another encoder has it.
+    /// Reserves a mount's inlet. Returns `None` while another encoder holds it.
     pub fn take(&self, mount: &MountName, user: &str) -> Option<Inlet> {
         match self.taken.lock().expect(UNPOISONED).entry(mount.clone()) {
             Entry::Occupied(_) => return None,
@@ -80,14 +84,14 @@ impl Inlets {
         Some(Inlet { all: self.clone(), mount: mount.clone() })
     }
 
-    /// Who has a mount's inlet.
+    /// The encoder that holds the mount's inlet, if any.
     pub fn holder(&self, mount: &MountName) -> Option<Holder> {
         self.taken.lock().expect(UNPOISONED).get(mount).cloned()
     }
 }
 
 impl Inlet {
-    /// What the encoder sends, from its start on: Icecast keeps that as its burst.
+    /// Connects to the inlet as a listener. Icecast's burst supplies the encoder's audio from its start.
     pub async fn listen(&self) -> io::Result<Answered> {
         let target = &self.all.target;
         let request = request::listen(&Layout::inlet(&self.mount, target.secrets.login.reveal()), target.address);
@@ -104,10 +108,10 @@ impl Inlet {
         Ok(answered)
     }
 
-    /// Cuts off whoever sends there, and waits until the path is free.
+    /// Kicks the inlet's encoder, and waits until the path is free.
     pub async fn clear(&self) -> io::Result<()> {
         let kill = || self.all.target.admin("killsource", Some(self.mount.as_str()));
-        // One that "is not available" still has the path.
+        // A source that Icecast reports as "not available" still occupies the path.
         until(|| async { Ok(kill().await?.contains("Source does not exist").then_some(())) }).await
     }
 }
@@ -131,3 +135,5 @@ async fn until<T, F: Future<Output = io::Result<Option<T>>>>(ask: impl Fn() -> F
     };
     timeout(LIMIT, asked).await?
 }
+
+//~ LIMIT>POLL_TIMEOUT RELOAD_LIMIT>RELOAD_TIMEOUT taken>holders until#3>poll_until ask#1>attempt asked>attempts answered>response

@@ -1,6 +1,9 @@
-//! The local Icecast: an attachment of the mount logs. Where `icecast2` is installed, the node runs its own as a child
-//! with a generated configuration, and feeds it the mounts that it has a log of. Others it fetches from the front when somebody
-//! asks for them, so that `http://node:8000/PATH` plays on every node.
+//! Runs a local Icecast, so that `http://node:8000/PATH` plays on every node.
+//!
+//! If `icecast2` is installed, the node runs it as a child process with a generated configuration. The node feeds it
+//! every mount for which it has a log. Icecast relays other mounts on demand from the node's HTTP server.
+//!
+//! Start with [`start`] and [`Icecast`]. The [`rules`] module generates the configuration.
 
 mod admin;
 mod child;
@@ -49,39 +52,39 @@ use self::{
 };
 use crate::rules::Layout;
 
-/// Where Icecast's own pages are: Debian's place, and others'.
+/// The directories that may hold Icecast's web and admin pages, Debian's first.
 const SHARES: [&str; 3] = ["/usr/share/icecast2", "/usr/share/icecast", "/usr/local/share/icecast"];
 
-/// Connections beyond the listeners: titles, status pages, and those about to be refused (Icecast's accept thread
-/// sleeps 0.4 s for each connection over its limit, which slows everyone).
+/// Connections allowed beyond the listener limit, for title updates, status pages and clients about to be rejected.
+/// Icecast's accept thread sleeps 0.4 s for each connection over its limit, which delays all clients.
 const SPARE_CLIENTS: u32 = 500;
-/// Added to the longest hold, in seconds: a mount that stays silent is ended by its feed, not by Icecast.
+/// Seconds added to the longest hold, so that the feed ends an idle mount before Icecast times it out.
 const HOLD_MARGIN_S: u64 = 15;
 
-/// Why there is no local Icecast although one was wanted.
+/// Why the local Icecast could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum IcecastError {
-    /// No passwords.
-    #[error("no passwords can be made for the local Icecast: the system has no random numbers: {0}")]
+    /// The system's random number generator failed.
+    #[error("cannot generate passwords for the local Icecast: the random number generator failed: {0}")]
     Random(#[from] getrandom::Error),
 }
 
-/// A local Icecast that is kept running.
+/// Handle to the supervised local Icecast.
 #[derive(Clone, Debug)]
 pub struct Icecast {
     target: Target,
-    /// The revision that its configuration is of.
+    /// The store revision of the configuration that Icecast has loaded.
     taken: watch::Receiver<u64>,
 }
 
-/// Runs the local Icecast until the node stops; its state is `ctx.metrics.icecast`. `None` where it is off or
-/// not installed.
+/// Runs the local Icecast until the node stops, and publishes its state in `ctx.metrics.icecast`. Returns `None` if
+/// Icecast is disabled or not installed.
 ///
 /// # Errors
-/// [`IcecastError`]; what goes wrong later is tried again, and said in the state.
+/// Passwords cannot be generated. Later failures are retried and shown in the state.
 pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     let Some(path) = find(&ctx.config.icecast, &PROGRAMS) else {
-        tracing::info!("no icecast2 is run: it is off or not installed");
+        tracing::info!("not running icecast2: it is disabled or not installed");
         return Ok(None);
     };
     let secrets = Secrets::random()?;
@@ -97,7 +100,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
         stop: ctx.stop.clone(),
         ask_every: child::ASK_EVERY,
     };
-    ctx.lasting.keep("the owner of the local Icecast", supervisor, |supervisor, stop| {
+    ctx.lasting.keep("Icecast supervisor", supervisor, |supervisor, stop| {
         Box::pin(async move {
             if let Some(Ok(_)) = stop.run_until_cancelled(supervisor.config.until(|text| !text.is_empty())).await {
                 supervisor.run().await;
@@ -108,7 +111,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
     let target =
         Target::new(reachable(ctx.config.icecast_listen), secrets, layout, ctx.metrics.icecast_feeds_total.clone());
     let own = (ctx.clone(), target.clone(), Wanted::default(), reloads);
-    ctx.lasting.keep("the local Icecast's configuration", own, move |(ctx, target, wanted, reloads), stop| {
+    ctx.lasting.keep("Icecast configuration", own, move |(ctx, target, wanted, reloads), stop| {
         Box::pin(async move {
             let both =
                 async { tokio::join!(configure(ctx, share, target, wanted, reloads), reloads.confirm(ctx, target)) };
@@ -119,7 +122,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
 }
 
 impl Icecast {
-    /// Where encoders send to it; `None` where they may not.
+    /// The inlets for encoders, or `None` if this Icecast does not accept sources.
     pub fn inlets(&self) -> Option<Inlets> {
         (self.target.layout == Layout::WithSources).then(|| Inlets::new(self.target.clone(), self.taken.clone()))
     }
@@ -131,14 +134,14 @@ impl Icecast {
             Some(tap::LogTap::new(&own.on_air.get(name)?, own.view.clone(), own.on_air.clone()))
         };
         let own = (ctx.clone(), self.target.clone());
-        ctx.lasting.keep("who hears the local Icecast", own, |(ctx, target), stop| {
+        ctx.lasting.keep("Icecast listener counter", own, |(ctx, target), stop| {
             Box::pin(listener_counts::watch(ctx, target, stop))
         });
         let places = ctx.config.places.feeds;
-        ctx.lasting.keep(
-            "the feeds of the local Icecast",
-            (self.target.clone(), live, tap),
-            move |(target, live, tap), stop| Box::pin(feeds::run(target, places, live, &*tap, stop)),
-        );
+        ctx.lasting.keep("Icecast feeds", (self.target.clone(), live, tap), move |(target, live, tap), stop| {
+            Box::pin(feeds::run(target, places, live, &*tap, stop))
+        });
     }
 }
+
+//~ taken>loaded_revision places#0>feeds_max SHARES>SHARE_DIRS

@@ -1,4 +1,5 @@
-//! Who listens at the local Icecast: they are counted, and their mounts' logs are copied on, as if they were at the front.
+//! Polls the local Icecast's listener counts. Its listeners count like the HTTP server's, and keep their mounts
+//! replicated to this node.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,10 +10,10 @@ use tokio_util::sync::CancellationToken;
 use super::feed::Target;
 use crate::{context::Context, rules::listeners, state::State};
 
-/// How often Icecast is asked: as often as loads are reported, by which listeners are sent to it.
+/// The same as the interval of load reports, which decide where listeners are redirected.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Asks the local Icecast until the node stops.
+/// Polls the local Icecast until the node stops.
 pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToken) {
     while stop.run_until_cancelled(sleep(EVERY)).await.is_some() {
         let may_have_some =
@@ -22,13 +23,19 @@ pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToke
                 ctx.metrics.icecast_listeners.set(heard.values().copied().map(i64::from).sum());
                 ctx.on_air.set_heard_beside(heard);
             }
-            // What it said last is a better guess than that nobody listens.
-            Err(error) => tracing::debug!(error, "the local Icecast does not say what is heard there"),
+            // The previous counts are a better estimate than zero.
+            Err(error) => tracing::debug!(error, "cannot read the local Icecast's listener counts"),
         }
     }
 }
 
 async fn ask(target: &Target) -> Result<BTreeMap<MountName, u32>, String> {
     let listing = target.admin("listmounts", None).await.map_err(|error| error.to_string())?;
-    if listing.contains("<icestats") { listeners(&listing, target.layout) } else { Err("it refuses".into()) }
+    if listing.contains("<icestats") {
+        listeners(&listing, target.layout)
+    } else {
+        Err("Icecast rejected the request".into())
+    }
 }
+
+//~ EVERY>POLL_INTERVAL ask>fetch_counts heard>counts may_have_some>may_have_listeners

@@ -1,4 +1,4 @@
-//! The real Icecast: started, fed, killed, and heard.
+//! Starts, feeds, kills and listens to a real Icecast.
 
 use std::{
     net::{SocketAddr, TcpListener as StdListener},
@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// The demo's loop: 500 frames of 192 bytes, 24 ms each.
 const LOOP: &[u8] = include_bytes!("../../../src/demo/assets/loop.mp3");
 
-/// The loop for ever, four frames at a time, in real time.
+/// Repeats the loop in real time, four frames at a time.
 struct LoopTap {
     at: usize,
 }
@@ -59,7 +59,7 @@ async fn get(address: SocketAddr, path: &str, until: usize) -> Vec<u8> {
     timeout(Duration::from_secs(5), ask).await.ok().flatten().unwrap_or_default()
 }
 
-/// The audio after the head, once there is enough.
+/// Retries until a response has 12,000 bytes, and returns its body.
 async fn listen(address: SocketAddr) -> Vec<u8> {
     let began = Instant::now();
     loop {
@@ -78,7 +78,7 @@ async fn listen(address: SocketAddr) -> Vec<u8> {
 async fn until(state: &SharedState, what: &str, test: impl Fn(&State) -> bool) {
     let began = Instant::now();
     while !test(&state.get()) {
-        assert!(began.elapsed() < PATIENCE, "{what} did not come; it is {}", state.get());
+        assert!(began.elapsed() < PATIENCE, "timed out waiting for {what}; the state is {}", state.get());
         sleep(Duration::from_millis(20)).await;
     }
 }
@@ -90,7 +90,7 @@ fn pid_of(dir: &Path) -> i32 {
     text.split_whitespace().find(ours).expect("our Icecast runs in its folder").parse().unwrap()
 }
 
-/// What a node is told that has an Icecast there.
+/// The settings of a node whose Icecast listens on `icecast_listen`.
 fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
     Config {
         name: "host2".into(),
@@ -113,7 +113,7 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
         return;
     }
     let address = StdListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    // 0700: the child's user cannot pass through it, and need not.
+    // The directory has mode 0700. The child's user cannot traverse it, and does not need to.
     let dir = tempfile::tempdir().unwrap();
     let secrets = Secrets::random().unwrap();
     let settings = told(dir.path(), address);
@@ -151,11 +151,11 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
     );
     let status = String::from_utf8(get(address, "/status-json.xsl", 100_000).await).unwrap();
     assert!(status.contains("Ünder & out") && status.contains("\"Loop\""), "{status}");
-    // Neither the outside's password nor a wrong one makes a source.
+    // Admin pages need a password.
     let refused = get(address, "/admin/stats", 1_000).await;
     assert!(refused.starts_with(b"HTTP/1.0 401"), "{}", String::from_utf8_lossy(&refused));
 
-    // A changed configuration drops nobody.
+    // A reload disconnects no listener.
     let mut listener = TcpStream::connect(address).await.unwrap();
     listener.write_all(b"GET /loop.mp3 HTTP/1.0\r\n\r\n").await.unwrap();
     view.catalog.mounts.clear();
@@ -181,6 +181,8 @@ async fn a_fed_mount_plays_and_comes_back_after_a_crash() {
     stop.cancel();
     timeout(PATIENCE, supervising).await.unwrap().unwrap();
     timeout(PATIENCE, feeding).await.unwrap().unwrap();
-    assert!(began.elapsed() < Duration::from_secs(3), "it ends by itself");
+    assert!(began.elapsed() < Duration::from_secs(3), "Icecast exits without being killed");
     assert!(TcpStream::connect(address).await.is_err());
 }
+
+//~ PATIENCE>TIMEOUT told>node_config ask>request answer>response a_fed_mount_plays_and_comes_back_after_a_crash>fed_mount_plays_and_recovers_from_a_crash

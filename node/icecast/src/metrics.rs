@@ -10,13 +10,13 @@ use crate::state::SharedState;
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
 pub struct Metrics {
-    /// Listeners at the local Icecast now.
+    /// The current number of listeners on the local Icecast.
     pub icecast_listeners: Gauge,
     /// Starts of the local Icecast.
     pub icecast_starts_total: Counter,
-    /// Reconnects of this node's feeds to its local Icecast.
+    /// Source connections that this node has opened to its local Icecast.
     pub icecast_feeds_total: Counter,
-    /// How the local Icecast is.
+    /// The state of the local Icecast.
     pub icecast: SharedState,
 }
 
@@ -30,6 +30,10 @@ impl Metrics {
         ] {
             registry.register(name, help, counter.clone());
         }
-        registry.register("icecast_listeners", "Listeners at the local Icecast now", self.icecast_listeners.clone());
+        registry.register(
+            "icecast_listeners",
+            "Current listeners on the local Icecast",
+            self.icecast_listeners.clone(),
+        );
     }
 }

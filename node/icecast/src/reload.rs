@@ -1,4 +1,4 @@
-//! Sees that the local Icecast took its new configuration: a signal has no answer.
+//! Confirms that the local Icecast has loaded a new configuration, because SIGHUP is not acknowledged.
 
 use std::time::Duration;
 
@@ -12,30 +12,30 @@ use tokio::{
 use super::feed::Target;
 use crate::{context::Context, rules::mark, state::State};
 
-/// How often it is asked while a reload is open.
+/// How often Icecast is polled while a reload is pending.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Waits before it is told anew: the first (a reload takes two seconds and a half), and the longest.
+/// The first and the longest delay before the signal is repeated. A reload takes 2.5 s.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(6), Duration::from_secs(120));
 
-/// The configuration that is wanted, and the one that is in force.
+/// Tracks the wanted configuration and the one that Icecast has loaded.
 #[derive(Default)]
 pub(super) struct Reloads {
-    /// For who writes the file and signals.
+    /// The wanted configuration. On each change, the supervisor writes the file and sends SIGHUP.
     pub(super) text: watch::Sender<String>,
-    /// The store's revision that the text is of.
+    /// The store revision that `text` was generated from.
     wanted: watch::Sender<u64>,
-    /// That of the last one which Icecast was seen to have.
+    /// The store revision of the last configuration that Icecast is known to have loaded.
     pub(super) taken: watch::Sender<u64>,
 }
 
 impl Reloads {
-    /// Takes in what is wanted at a revision; the same text is not told twice.
+    /// Sets the wanted configuration. Unchanged text causes no reload.
     pub(super) fn want(&self, text: String, revision: u64) {
         self.text.send_if_modified(|old| std::mem::replace(old, text) != *old);
         self.wanted.send_replace(revision);
     }
 
-    /// Has each configuration told anew until Icecast shows its mark; for ever.
+    /// Repeats each reload until Icecast's statistics show the configuration's checksum.
     pub(super) async fn confirm(&self, ctx: &Context, target: &Target) {
         let (mut wanted, mut backoff) = (self.wanted.subscribe(), Backoff::new(BACK_OFF.0, BACK_OFF.1));
         wanted.mark_changed();
@@ -55,7 +55,7 @@ impl Reloads {
                 }
                 if std::mem::replace(&mut was_told_anew, true) && problem.is_none() {
                     let log = ctx.config.data_dir.join("icecast/error.log");
-                    let sentence = format!("Icecast does not take its new configuration; see {}", log.display());
+                    let sentence = format!("Icecast has not loaded its new configuration; see {}", log.display());
                     problem = Some(ctx.problems.raise(&sentence));
                 }
                 self.text.send_modify(|_| {});
@@ -63,10 +63,13 @@ impl Reloads {
         }
     }
 
-    /// `None` where it does not answer, which its state tells.
+    /// Whether Icecast has loaded the wanted configuration. `None` if it does not respond, which its state already
+    /// shows.
     async fn is_taken(&self, ctx: &Context, target: &Target) -> Option<bool> {
         (ctx.metrics.icecast.get() == State::Running).then_some(())?;
         let stats = target.admin("stats", None).await.ok()?;
         Some(self.text.look(|text| mark(text) == mark(&stats)))
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL taken>loaded is_taken>is_loaded was_told_anew>was_retried want>set_wanted sentence>message

@@ -1,4 +1,4 @@
-//! Heads that Icecast is sent. Pure text.
+//! Builds the request heads that are sent to Icecast. Pure.
 
 use std::{fmt::Write, net::SocketAddr};
 
@@ -8,10 +8,11 @@ use autoradio_text::Title;
 
 use super::feed::Beginning;
 
-/// The longest header value sent; Icecast's own lists cut far earlier.
+/// The maximum length of a header value, in bytes. Icecast's own listings truncate much earlier.
 const MAX_VALUE: usize = 255;
 
-/// The head of a source connection. `SOURCE` and not `PUT`: its body is raw, and its answer is one line.
+/// The head of a source connection. It uses `SOURCE` rather than `PUT`, because the body is then raw and the response
+/// is one line.
 pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, beginning: &Beginning) -> String {
     let mut head = format!(
         "SOURCE {} HTTP/1.0\r\nHost: {address}\r\nAuthorization: {}\r\nUser-Agent: autoradio/{}\r\nContent-Type: {}\r\n",
@@ -29,7 +30,8 @@ pub(super) fn source(mount: &str, address: SocketAddr, password: &Password, begi
     head
 }
 
-/// The head that sets a title. The admin password, since Icecast refuses the source's from another address.
+/// The head of a title update. It uses the admin password, because Icecast rejects the source password from another
+/// address.
 pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, title: &Title) -> String {
     format!(
         "GET /admin/metadata?mode=updinfo&charset=UTF-8&mount={}&song={} HTTP/1.0\r\nHost: {address}\r\n\
@@ -40,7 +42,7 @@ pub(super) fn metadata(mount: &str, address: SocketAddr, password: &Password, ti
     )
 }
 
-/// The head that asks for a page below `/admin/`, of one mount or of all.
+/// The head of a request for a page below `/admin/`, optionally for one mount.
 pub(super) fn admin(page: &str, mount: Option<&str>, address: SocketAddr, password: &Password) -> String {
     let (admin, query) =
         (basic("admin", password), mount.map_or_else(String::new, |mount| format!("?mount={}", encode(mount))));
@@ -49,19 +51,19 @@ pub(super) fn admin(page: &str, mount: Option<&str>, address: SocketAddr, passwo
     )
 }
 
-/// The head of a listener that wants titles.
+/// The head of a listener request that asks for ICY metadata.
 pub(super) fn listen(path: &str, address: SocketAddr) -> String {
     format!("GET {} HTTP/1.0\r\nHost: {address}\r\nIcy-MetaData: 1\r\n\r\n", encode_path(path))
 }
 
-/// The status of an answer's head.
+/// Parses the status code from a response head.
 pub(super) fn status(answer: &str) -> Option<u16> {
     let mut words = answer.lines().next()?.split(' ');
     words.next().filter(|version| version.starts_with("HTTP/"))?;
     words.next()?.parse().ok()
 }
 
-/// Whether titles are told apart from the stream.
+/// Whether titles for this content type are sent separately from the stream.
 pub(super) fn takes_titles(content_type: &str) -> bool {
     use autoradio_media::Container;
     matches!(Container::of_mime(content_type), Container::Mp3 | Container::Adts)
@@ -71,7 +73,7 @@ fn basic(user: &str, password: &Password) -> String {
     basic_authorization(user, password.reveal())
 }
 
-/// Without what would end a header line, and not too long.
+/// Removes control characters, which could end a header line, and truncates to [`MAX_VALUE`].
 fn tidy(value: &str) -> String {
     let mut tidy = String::new();
     for c in value.chars().filter(|c| !c.is_control()) {
@@ -144,3 +146,5 @@ mod tests {
         assert!(takes_titles("audio/mpeg") && takes_titles("audio/aac") && !takes_titles("application/ogg"));
     }
 }
+
+//~ tidy#1>header_value tidy#2>clean answer>response beginning>start nothing_from_outside_ends_a_line>untrusted_values_cannot_inject_headers a_title_is_a_query>title_is_percent_encoded answers>status_and_title_support_are_detected

@@ -1,8 +1,8 @@
-//! icecast.xml for the Icecast that a node runs beside itself. The same input gives the same bytes, so that a changed
-//! text means a changed configuration.
+//! Generates `icecast.xml` for the local Icecast. The output is deterministic, so different text means a different
+//! configuration.
 //!
-//! Icecast is fed the mounts whose logs the node has. Others it fetches from the node's own front when somebody
-//! asks for them: such a mount has a relay to fall back to, which is started by its first listener and ends with its last.
+//! The node feeds Icecast the mounts for which it has a log. Other mounts fall back to an on-demand relay from the
+//! node's HTTP server. Such a relay starts with its first listener and stops with its last.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,21 +38,22 @@ pub const DEFAULT_BURST_BYTES: u64 = 65_536;
 pub const BURST_BYTES: (u64, u64) = (16 * 1024, 2 * 1024 * 1024);
 /// Icecast's own default for how far a listener may lag, in bytes.
 const QUEUE_BYTES: u64 = 512 * 1024;
-/// The most that 2.5 takes for a number of clients; of sources, or of one mount's listeners, half as many.
+/// The highest client limit that Icecast 2.5 accepts. The limits for sources and for one mount's listeners may be half
+/// as high.
 const CLIENTS_MAX: u32 = 32_768;
-/// The longest that 2.5 takes for a source's silence, in seconds.
+/// The highest source timeout that Icecast 2.5 accepts, in seconds.
 const SOURCE_TIMEOUT_MAX_S: u32 = 600;
-/// Sources allowed beyond the number of mounts: a new feed may come before the old one's end is noticed.
+/// Sources allowed beyond the number of mounts. A new feed may connect before Icecast notices that the old one ended.
 const SPARE_SOURCES: usize = 8;
-/// How long a relay whose mount was silent waits before it may be tried again, in seconds: its listeners hear 404 meanwhile.
-/// In 2.4, and the least that 2.5 takes.
+/// Seconds before Icecast retries a relay whose mount had no source. Listeners get 404 meanwhile. The first value is
+/// for 2.4; the second is the minimum that 2.5 accepts.
 const RELAY_AGAIN_S: (u32, u32) = (2, 15);
-/// What `<location>` begins with.
+/// The prefix of `<location>`. The configuration's checksum follows it.
 const LOCATION: &str = "autoradio, configuration";
 /// The longest text that is written into an element, in bytes.
 const MAX_TEXT_BYTES: usize = 1024;
 
-/// Which words an Icecast knows: each complains of the other's.
+/// The configuration syntax of an Icecast version. Each version complains about the other's elements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Dialect {
     /// 2.4, and icecast-kh.
@@ -63,12 +64,12 @@ pub enum Dialect {
 }
 
 impl Dialect {
-    /// 2.4's, or 2.5's.
+    /// Returns `old` for 2.4 and `new` for 2.5.
     fn pick<T>(self, (old, new): (T, T)) -> T {
         if self == Self::V24 { old } else { new }
     }
 
-    /// By what `icecast2 -v` says: `Icecast 2.5.0`.
+    /// Detects the dialect from the output of `icecast2 -v`, such as `Icecast 2.5.0`.
     #[must_use]
     pub fn of(version: &str) -> Self {
         let numbers: Vec<u32> = version.split(|c: char| !c.is_ascii_digit()).filter_map(|n| n.parse().ok()).collect();
@@ -76,20 +77,20 @@ impl Dialect {
     }
 }
 
-/// What a node's Icecast is to be.
+/// The settings from which `icecast.xml` is generated.
 #[derive(Clone, Debug)]
 pub struct IcecastConfig {
     /// The name in Icecast's own URLs.
     pub hostname: String,
-    /// Whom to write to.
+    /// The administrator's email address.
     pub admin: String,
-    /// Which words it knows.
+    /// The configuration syntax to write.
     pub dialect: Dialect,
-    /// Where mounts are in it.
+    /// How mounts map to Icecast paths.
     pub layout: Layout,
-    /// The mounts that encoders may send to, where the layout has sources.
+    /// The mounts that accept encoders, if the layout is [`Layout::WithSources`].
     pub inlets: BTreeSet<MountName>,
-    /// What it tells the daemon when it asks about a source, and what the daemon reads such a source by.
+    /// The password of Icecast's authentication requests to the daemon. It is also the secret in inlet paths.
     pub login_password: String,
     /// The address to listen on; `None` for all.
     pub bind: Option<IpAddr>,
@@ -101,13 +102,13 @@ pub struct IcecastConfig {
     pub admin_password: String,
     /// The password of relays.
     pub relay_password: String,
-    /// At most so many connections.
+    /// The maximum number of connections.
     pub max_clients: u32,
-    /// How long a source may say nothing, in seconds; more than the longest hold.
+    /// How long a source may send nothing, in seconds. It must exceed the longest hold.
     pub source_timeout_s: u32,
-    /// Where this node's front is reached from this machine; `None` where it has none, and only what is fed can be heard.
+    /// The local address of this node's HTTP server. If `None`, Icecast serves only the mounts that it is fed.
     pub front: Option<SocketAddr>,
-    /// Where Icecast's own files are.
+    /// The directory of Icecast's installed files.
     pub base_dir: String,
     /// Where the log files go; must be writable by Icecast's user.
     pub log_dir: String,
@@ -117,8 +118,8 @@ pub struct IcecastConfig {
     pub admin_root: String,
 }
 
-/// Writes the configuration. `bitrates_bits_per_s` has the mounts whose bit rate is known, `relays` those that are fetched when
-/// somebody asks for them.
+/// Generates the configuration. `bitrates_bits_per_s` holds the known bit rates. `relays` lists the mounts that Icecast
+/// fetches on demand.
 #[must_use]
 pub fn icecast_xml(
     config: &IcecastConfig,
@@ -161,14 +162,14 @@ pub fn icecast_xml(
             }
             logins::inlet(doc, config, name);
         }
-        // Its own pages need their styles.
+        // Icecast's status pages need their style sheets.
         doc.leaf("fileserve", "1");
         paths(doc, config, mounts.keys());
         doc.element("logging", &[], |doc| {
             doc.leaf("accesslog", "access.log");
             doc.leaf("errorlog", "error.log");
             doc.leaf("loglevel", "3");
-            // In KiB: small, because nobody looks after this folder.
+            // In KiB. It is small because nothing rotates the logs in this directory.
             doc.leaf("logsize", "10000");
         });
         doc.element("security", &[], |doc| {
@@ -182,7 +183,8 @@ pub fn icecast_xml(
     text.replacen(LOCATION, &format!("{LOCATION} {:08x}", hash(&text) >> 32), 1)
 }
 
-/// Which configuration this is, or Icecast's statistics were made under: `<location>` has a checksum, so that a reload can be seen.
+/// Extracts `<location>` from a configuration or from Icecast's statistics. It contains the configuration's checksum,
+/// so it shows whether a reload has happened.
 #[must_use]
 pub fn mark(xml: &str) -> Option<&str> {
     Some(xml.split_once("<location>")?.1.split_once("</location>")?.0)
@@ -216,8 +218,8 @@ fn paths<'a>(doc: &mut Doc, config: &IcecastConfig, mounts: impl Iterator<Item =
     });
 }
 
-/// One mount, with every value written out: Icecast 2.4 keeps old values of a running source where a reload says
-/// nothing of them.
+/// Writes one mount with every value explicit. For a running source, Icecast 2.4 keeps the old value of anything that a
+/// reload omits.
 fn mount(
     doc: &mut Doc,
     config: &IcecastConfig,
@@ -228,7 +230,7 @@ fn mount(
     let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
     doc.element("mount", &[("type", "normal")], |doc| {
         doc.leaf("mount-name", &config.layout.fed(name));
-        // Else titles leave in Latin-1, with `&#8211;` for what that lacks.
+        // Otherwise Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
         doc.leaf("charset", "UTF-8");
         logins::of_feed(doc, config, name);
         doc.leaf("max-listeners", &max_listeners(config, mount));
@@ -236,7 +238,7 @@ fn mount(
         doc.leaf("queue-size", &QUEUE_BYTES.max(burst.saturating_mul(2)).to_string());
         if has_relay {
             doc.leaf("fallback-mount", &config.layout.relayed(name));
-            // Whom the relay has, it keeps: a change would be heard.
+            // Listeners stay on the relay when the feed starts, because moving them would be audible.
             doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
         }
         doc.leaf("public", if mount.public { "1" } else { "0" });
@@ -254,12 +256,12 @@ fn mount(
     });
 }
 
-/// Never -1, 2.4's word for no bound: 2.5 logs that as an error.
+/// Never returns -1, which means "unlimited" in 2.4, because 2.5 logs it as an error.
 fn max_listeners(config: &IcecastConfig, mount: &Mount) -> String {
     mount.max_listeners.unwrap_or(config.max_clients).min(CLIENTS_MAX / 2).to_string()
 }
 
-/// The relay that a mount falls back to, in a place where no mount can be.
+/// Writes the on-demand relay that a mount falls back to. Its path cannot collide with a mount's.
 fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountName, mount: &Mount) {
     let at = &config.layout.relayed(name);
     doc.element("mount", &[("type", "normal")], |doc| {
@@ -285,8 +287,8 @@ fn relay(doc: &mut Doc, config: &IcecastConfig, front: SocketAddr, name: &MountN
     });
 }
 
-/// The burst in bytes: Icecast's default unless a burst is set and the bit rate known. A power of two, so that a bit
-/// rate that wavers does not change the configuration each second.
+/// The burst in bytes. It is Icecast's default unless the mount sets a burst and its bit rate is known. It is rounded
+/// up to a power of two, so that a fluctuating bit rate does not change the configuration every second.
 fn burst_bytes(burst_ms: Option<u32>, bitrate_bits_per_s: Option<u64>) -> u64 {
     match (burst_ms, bitrate_bits_per_s) {
         (Some(0), _) => 0,
@@ -298,7 +300,7 @@ fn burst_bytes(burst_ms: Option<u32>, bitrate_bits_per_s: Option<u64>) -> u64 {
     }
 }
 
-/// Without what XML 1.0 does not allow, not even escaped.
+/// Truncates text, and removes the characters that XML 1.0 forbids even when escaped.
 fn clean(text: &str) -> String {
     bounded_text(text, MAX_TEXT_BYTES).replace(['\u{fffe}', '\u{ffff}'], "")
 }
@@ -338,3 +340,5 @@ impl Doc {
 
 #[cfg(test)]
 mod tests;
+
+//~ RELAY_AGAIN_S>RELAY_RETRY_S mark>config_marker front>http_address

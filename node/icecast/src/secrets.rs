@@ -1,8 +1,8 @@
-//! Passwords between the daemon and its Icecast: made at each start, and known to these two alone.
+//! The passwords that the daemon shares with its Icecast. They are generated at each start, and no one else knows them.
 
 use autoradio_runtime::child::Password;
 
-/// The passwords of one start.
+/// The passwords for one run of the daemon.
 #[derive(Clone, Debug)]
 pub(super) struct Secrets {
     pub(super) source: Password,
@@ -12,7 +12,6 @@ pub(super) struct Secrets {
 }
 
 impl Secrets {
-    /// New ones.
     pub(super) fn random() -> Result<Self, getrandom::Error> {
         Ok(Self {
             source: Password::random()?,

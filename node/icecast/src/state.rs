@@ -1,4 +1,4 @@
-//! How the local Icecast is, in words for `Load.icecast`.
+//! The state of the local Icecast, and its text for `Load.icecast`.
 
 use std::{
     fmt,
@@ -7,30 +7,30 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How the local Icecast is.
+/// The state of the local Icecast.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum State {
-    /// Not wanted, or not installed.
+    /// Disabled or not installed.
     #[default]
     Off,
-    /// Started, but it does not accept connections yet.
+    /// Started, but not accepting connections yet.
     Starting,
-    /// It accepts connections.
+    /// Accepting connections.
     Running,
-    /// It lives, and does not answer.
+    /// The process is running but does not respond.
     Mute,
-    /// It ended, and is tried again.
+    /// The process exited and will be restarted.
     Restarting {
-        /// When.
+        /// The time of the restart.
         at: Instant,
-        /// Why it ended.
+        /// Why the process exited.
         reason: String,
     },
-    /// Another program has its port; tried again, slowly.
+    /// Another program is using the port. The start is retried periodically.
     PortTaken {
-        /// Its address.
+        /// The address that Icecast should listen on.
         listen: SocketAddr,
-        /// Whose it is, and what to do.
+        /// A description of the program that is using the port.
         why: String,
     },
 }
@@ -41,31 +41,32 @@ impl fmt::Display for State {
             Self::Off => f.write_str("off"),
             Self::Starting => f.write_str("starting"),
             Self::Running => f.write_str("running"),
-            Self::Mute => f.write_str("not answering; it is started anew if that lasts"),
+            Self::Mute => f.write_str("not responding; it will be restarted if this continues"),
             Self::Restarting { at, reason } => {
                 let wait = at.saturating_duration_since(Instant::now()) + Duration::from_millis(999);
                 write!(f, "restarting in {} s: {reason}", wait.as_secs())
             }
             Self::PortTaken { listen, why } => {
-                write!(f, "waiting for {listen}: {why}; free it, or choose another by --icecast-port")
+                write!(f, "waiting for {listen}: {why}; free the port or choose another with --icecast-port")
             }
         }
     }
 }
 
-/// The state, shared. Cheap to clone.
+/// Shared handle to the [`State`]. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct SharedState(Arc<Mutex<State>>);
 
 impl SharedState {
-    /// The state now.
+    /// The current state.
     #[must_use]
     pub fn get(&self) -> State {
-        self.0.lock().expect("nothing panics while it holds the state").clone()
+        self.0.lock().expect("the state lock is never poisoned").clone()
     }
 
+    /// Replaces the state.
     pub fn set(&self, state: State) {
-        *self.0.lock().expect("nothing panics while it holds the state") = state;
+        *self.0.lock().expect("the state lock is never poisoned") = state;
     }
 }
 
@@ -82,6 +83,11 @@ mod tests {
         assert_eq!(State::Restarting { at, reason }.to_string(), "restarting in 4 s: exited with status 1 (no)");
         let why = "icecast2 (process 7) has this port".to_owned();
         let taken = State::PortTaken { listen: ([127, 0, 0, 1], 8000).into(), why }.to_string();
-        assert!(taken.contains("127.0.0.1:8000: icecast2") && taken.ends_with("another by --icecast-port"), "{taken}");
+        assert!(
+            taken.contains("127.0.0.1:8000: icecast2") && taken.ends_with("another with --icecast-port"),
+            "{taken}"
+        );
     }
 }
+
+//~ Mute>Unresponsive the_words>states_are_displayed

@@ -1,4 +1,4 @@
-//! The log as the local Icecast's feed reads it.
+//! Reads a mount's log for the feed to the local Icecast.
 
 use std::{
     sync::{Arc, Weak},
@@ -16,30 +16,33 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{Beginning, Next, Tap};
 
-/// A feed is given so much at once at most.
+/// The maximum size of one read.
 const READ_BYTES: usize = 64 * 1024;
-/// Audio that a new feed begins with: Icecast keeps its own burst for listeners.
+/// The audio that a new feed starts with. It is short because Icecast keeps its own burst for listeners.
 const BURST_US: u64 = 2_000_000;
-/// Frames are gathered for so long before they are sent on: Icecast costs by the write.
+/// Frames are batched for this long, because Icecast's CPU use grows with the number of writes.
 const GATHER: Duration = Duration::from_millis(250);
 
-/// How often is looked whether a mount that has no source is still there.
+/// How often to check whether a mount without a source still exists.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// The same while it is fed and nothing comes.
+/// How often to check whether to end a feed that receives no frames.
 const SILENT_LOOK_EVERY: Duration = Duration::from_secs(1);
-/// By then all who came before the source left have been counted.
+/// The hold of a mount without listeners. After this time, every listener that connected before the source left has
+/// been counted.
 const UNHEARD_HOLD: Duration = Duration::from_secs(3);
-/// A source that is there may pause between its frames for so long, however short the hold is: Icecast's own default.
+/// A connected source may pause this long between frames, even if the hold is shorter. It is Icecast's default source
+/// timeout.
 const SOURCE_PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// A reader of a mount's log, which does not keep it: a log that nobody else wants is forgotten, and this ends.
+/// A reader with a weak reference to a mount's log. If nothing else uses the log, the log is dropped and the reader
+/// ends.
 pub(crate) struct LogTap {
     live: Weak<LiveMount>,
     name: MountName,
     appends: watch::Receiver<u64>,
     view: ViewHandle,
     on_air: OnAir,
-    /// The frame that this connection began with, and the one that was read last.
+    /// The first frame of this connection. `at` is the last frame that was read.
     first: Option<Position>,
     at: Option<Position>,
     content_type: String,
@@ -47,7 +50,6 @@ pub(crate) struct LogTap {
 }
 
 impl LogTap {
-    /// A reader of this log.
     #[must_use]
     pub(crate) fn new(live: &Arc<LiveMount>, view: ViewHandle, on_air: OnAir) -> Self {
         Self {
@@ -67,7 +69,8 @@ impl LogTap {
         fallback::hold(&self.view.now(), &self.name)
     }
 
-    /// Whether Icecast keeps a mount that has been silent for so long. It shows it as on air meanwhile, so only for its listeners' sake.
+    /// Whether to keep feeding a mount that has had no frames for `silent`. Icecast shows the mount as live meanwhile,
+    /// so it is kept only if that helps listeners.
     fn is_held(&self, silent: Duration) -> bool {
         let catalog = &self.view.now().catalog;
         let has_source = catalog.origins.contains_key(&self.name);
@@ -77,7 +80,7 @@ impl LogTap {
             && (silent < UNHEARD_HOLD || will_go_on || self.on_air.heard_beside(&self.name) > 0)
     }
 
-    /// Starts at a join point, if frames come in and there is one.
+    /// Starts at a join point. Returns `None` if the mount is not live or has no join point.
     fn join(&mut self, live: &LiveMount) -> Option<Beginning> {
         if !live.live() || live.catching_up() {
             return None;
@@ -103,15 +106,15 @@ impl LogTap {
         })
     }
 
-    /// What the log has after what was read last; `None` where that is nothing.
+    /// Reads the next item from the log, or `None` if there is nothing new.
     fn read(&mut self, live: &LiveMount) -> Option<Next> {
-        // What comes next has left the log: begin anew, with headers and at a join point.
+        // The next frame has been evicted from the log. Restart at a join point, with the headers.
         let Ok(frames) = live.with_log(|log| log.after(self.at, READ_BYTES)) else { return Some(Next::NewType) };
         let mut audio = Vec::new();
         for frame in frames {
             let content_type =
                 live.with_log(|log| log.epoch_start(frame.position.epoch).map(|e| e.content_type.clone()));
-            // Icecast would go on with the old header of WebM, and its listeners with their old decoders.
+            // Without a new connection, Icecast would keep the old WebM header and its listeners their old decoders.
             let is_other = Some(frame.position) != self.first
                 && live.with_log(|log| log.change(&frame)).is_some_and(|change| change != Change::Setup);
             if is_other || content_type.is_some_and(|new| !Container::same_stream(&new, &self.content_type)) {
@@ -123,7 +126,7 @@ impl LogTap {
                 self.at = Some(frame.position);
                 return Some(Next::Title(Title::decode(&frame.data)));
             } else {
-                // Sent with the next call, after the audio before it.
+                // The next call returns the title, after the audio that precedes it.
                 break;
             }
             self.at = Some(frame.position);
@@ -137,12 +140,12 @@ impl Tap for LogTap {
     async fn begin(&mut self) -> Option<Beginning> {
         loop {
             self.appends.mark_unchanged();
-            // Let go of before anything is waited for.
+            // The strong reference is dropped before any await.
             if let Some(beginning) = self.live.upgrade().and_then(|live| self.join(&live)) {
                 return Some(beginning);
             }
             self.hold()?;
-            // Wakes for the check above also while nothing comes.
+            // The timeout repeats the check above while no frames arrive.
             if matches!(timeout(LOOK_EVERY, self.appends.changed()).await, Ok(Err(_))) {
                 return None;
             }
@@ -215,7 +218,7 @@ mod tests {
         assert!(tap.join(&live).is_some() && tap.read(&live).is_some());
         let (position, data) = (Position { epoch: 1, seq: 2 }, Bytes::from_static(b"a';StreamUrl='b\r\n"));
         live.append(vec![Frame { position, kind: FrameKind::Title, duration_us: 0, data }], None).unwrap();
-        let Some(Next::Title(title)) = tap.read(&live) else { panic!("the title is next") };
+        let Some(Next::Title(title)) = tap.read(&live) else { panic!("expected a title") };
         assert_eq!(title.text(), "a’;StreamUrl=’b");
         assert_eq!(tap.join(&live).unwrap().title, title);
     }
@@ -238,7 +241,7 @@ mod tests {
         assert!(!is_held(&view, 1));
     }
 
-    /// The local Icecast's feed held the log of every mount for good: stations that had gone stayed in the status.
+    /// If the feed kept the log alive, mounts that have ended would stay in the status forever.
     #[tokio::test]
     async fn a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends() {
         let (on_air, name) = (OnAir::default(), MountName::parse("/live.ogg").unwrap());
@@ -252,3 +255,5 @@ mod tests {
         assert_eq!(timeout(Duration::from_secs(10), tap.next()).await, Ok(Next::End));
     }
 }
+
+//~ GATHER>BATCH_DELAY LOOK_EVERY>POLL_INTERVAL SILENT_LOOK_EVERY>IDLE_POLL_INTERVAL UNHEARD_HOLD>NO_LISTENER_HOLD will_go_on>will_resume is_other>format_changed _pictures>_views begin#0>pending_header a_stream_that_decoders_cannot_follow_gets_a_new_connection_once>incompatible_format_causes_one_reconnect a_title_that_an_older_origin_did_not_clean_reaches_icecast_clean>title_from_an_older_origin_is_sanitized a_log_that_only_icecast_reads_is_forgotten_and_the_reader_ends>tap_does_not_keep_an_unused_log_alive

@@ -1,4 +1,4 @@
-//! Which Icecast is installed.
+//! Detects the version of the installed Icecast.
 
 use std::{process::Stdio, time::Duration};
 
@@ -7,10 +7,11 @@ use tokio::{process::Command, time::timeout};
 
 use super::executable::PROGRAMS;
 
-/// It answers at once, but its libraries may have to be read from a busy disk.
+/// Icecast prints its version immediately, but its libraries may have to be loaded from a busy disk.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// What the program says that it is (`Icecast 2.4.4`), or why it says nothing; `None` where it is off or not installed.
+/// The output of `icecast2 -v`, such as `Icecast 2.4.4`, or why it failed. `None` if Icecast is disabled or not
+/// installed.
 pub async fn icecast_version(mode: &ProgramMode) -> Option<Result<String, String>> {
     let path = find(mode, &PROGRAMS)?;
     let asked = Command::new(&path).arg("-v").stdin(Stdio::null()).kill_on_drop(true).output();
@@ -22,5 +23,7 @@ pub async fn icecast_version(mode: &ProgramMode) -> Option<Result<String, String
         Ok(Err(error)) => Err(error.to_string()),
         Err(late) => Err(late.to_string()),
     };
-    Some(said.map_err(|why| format!("{} does not tell its version: {why}", path.display())))
+    Some(said.map_err(|why| format!("cannot get the version of {}: {why}", path.display())))
 }
+
+//~ LIMIT>VERSION_TIMEOUT asked>run said>version late>elapsed

@@ -43,7 +43,7 @@ pub struct Context {
     pub problems: Problems,
     /// The metrics of this crate.
     pub metrics: Arc<Metrics>,
-    /// Owns tasks that end by themselves.
+    /// Tracks short-lived tasks.
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
     pub lasting: Lasting,

@@ -7,7 +7,7 @@ use prometheus_client::{metrics::counter::Counter, registry::Registry};
 pub struct Metrics {
     /// Starts of liquidsoap for transcoding.
     pub transcoder_starts_total: Counter,
-    /// Times that it ended by itself, or could not be started.
+    /// Times that liquidsoap exited unexpectedly or failed to start.
     pub transcoder_failures_total: Counter,
 }
 
@@ -17,7 +17,7 @@ impl Metrics {
         // prometheus-client adds `_total` itself.
         for (name, help, counter) in [
             ("transcoder_starts", "Starts of liquidsoap for transcoding", &self.transcoder_starts_total),
-            ("transcoder_failures", "Times that liquidsoap ended, or did not start", &self.transcoder_failures_total),
+            ("transcoder_failures", "Times that liquidsoap exited or failed to start", &self.transcoder_failures_total),
         ] {
             registry.register(name, help, counter.clone());
         }

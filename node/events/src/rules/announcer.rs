@@ -1,8 +1,8 @@
-//! Finds events between one view and the next, and decides which node announces them.
+//! Derives events from successive cluster views, and decides which node announces each.
 //!
-//! All nodes see sources and nodes come and go; the ready one with the lowest id announces it. The others keep the event until
-//! they have heard that node again, and the next one steps in if they do not. This needs no majority: its loss is what most has
-//! to be told.
+//! Every node sees sources and nodes come and go. The ready node with the lowest id announces the event. The other
+//! nodes keep the event until they receive a later report from that node. If none arrives, the next node announces it.
+//! This works without a majority, because losing the majority is the most important thing to report.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,14 @@ use autoradio_text::Title;
 
 use super::{Details, Event};
 
-/// How long a node stays silent beyond [`is_alive`] before it is down. After a pause of this process all others seem silent
-/// until their next reports, a second later.
+/// How long a node must fail [`is_alive`] before it is announced as down. After a pause of this process, all other
+/// nodes look unreachable until their next reports arrive a second later.
 const CONFIRM_MS: u64 = 2_000;
-/// A node that was heard so long after an event has seen it too: it makes a view at least twice a second.
+/// A node that reports this long after an event has seen the event too, because it builds a view at least twice a
+/// second.
 const SEEN_MS: u64 = 500;
 
-/// An event that is another node's to announce.
+/// An event that another node is expected to announce.
 #[derive(Clone, Debug)]
 struct Entrusted {
     event: Event,
@@ -30,29 +31,29 @@ struct Entrusted {
 enum Presence {
     Here,
     SilentSince(u64),
-    /// With the id of its absence.
+    /// Holds the event id of the outage.
     Down(String),
 }
 
-/// What a node remembers between views.
+/// The state that a node keeps between views to detect events.
 #[derive(Clone, Debug, Default)]
 pub struct Announcer {
-    /// `None` until this node is ready: what it catches up with is no news.
+    /// `None` until this node is ready, so that catching up produces no events.
     origins: Option<SharedMap<MountName, Claim>>,
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
-    /// Those of the last three seconds at most: by then a node is heard, or not alive.
+    /// Holds at most three seconds of events. By then the responsible node has either reported or counts as dead.
     entrusted: Vec<Entrusted>,
 }
 
 impl Announcer {
-    /// The events that this node is to announce, at `now_ms` by a clock that only goes forward.
+    /// Returns the events that this node must announce. `now_ms` comes from a monotonic clock.
     pub fn look(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Event> {
         if !is_ready(view, view.me) {
             return Vec::new();
         }
         if self.origins.is_none() {
-            // The process before, or another node, has announced these.
+            // The previous process or another node has already announced these titles.
             let at_origin = |(mount, claim): (&MountName, &Claim)| {
                 Some((mount.clone(), view.loads.get(&claim.origin.node)?.load.mounts.get(mount)?.title.clone()))
             };
@@ -67,7 +68,7 @@ impl Announcer {
         let to = view.catalog.members.keys().copied().find(|id| is_ready(view, *id)).unwrap_or(view.me);
         let mut own = Vec::new();
         for event in events {
-            // A node does not know that it was away.
+            // A node cannot announce its own return, because it does not know that it was considered down.
             let knows = |id: &NodeId| is_ready(view, *id) && node_label(view, *id) != event.node;
             let other = || view.catalog.members.keys().copied().find(knows).unwrap_or(view.me);
             match if event.event == Topic::NodeUp { other() } else { to } {
@@ -82,7 +83,7 @@ impl Announcer {
     fn sources(&mut self, view: &ClusterView) -> Vec<Event> {
         let mut now = view.catalog.origins.clone();
         let before = self.origins.take().unwrap_or_else(|| now.clone());
-        // A source whose claim is made anew, after an upgrade or a lost lease, was on air all the time.
+        // A source that claims its mount again after an upgrade or a lost lease never went off air.
         for (mount, old) in before.iter() {
             if now.get(mount).is_some_and(|new| new.epoch != old.epoch && new.origin == old.origin) {
                 now.insert(mount.clone(), old.clone());
@@ -100,7 +101,7 @@ impl Announcer {
         events
     }
 
-    /// A title is its origin's to announce. All remember it, so that a new origin does not say it again.
+    /// The mount's origin announces a title. Every node remembers the title, so that a new origin does not repeat it.
     fn titles(&mut self, view: &ClusterView) -> Vec<Event> {
         self.titles.retain(|mount, _| view.catalog.mounts.contains_key(mount));
         let mut events = Vec::new();
@@ -162,3 +163,5 @@ fn of_source(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim)
     };
     Event { event, id: claim.epoch.to_string(), node: node_label(view, origin.node), details }
 }
+
+//~ Entrusted>DelegatedEvent entrusted>delegated Here>Up SilentSince>UnreachableSince look>poll heard_ms>last_seen_ms heard>report of_source>source_event knows>can_announce

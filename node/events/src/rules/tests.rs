@@ -1,4 +1,4 @@
-//! Three announcers that look at the same cluster.
+//! Runs three announcers against the same cluster view.
 
 use autoradio_machine::Topic::{NodeDown, NodeUp, SourceDown, SourceUp, Title};
 use autoradio_placement::{ClusterView, example::Example};
@@ -10,11 +10,11 @@ struct Three([Announcer; 3]);
 impl Three {
     fn of(it: &Example) -> Self {
         let mut three = Self(Default::default());
-        assert_eq!(three.look(it, &[1, 2, 3], 0), [], "what is there at first is no news");
+        assert_eq!(three.look(it, &[1, 2, 3], 0), [], "the initial state produces no events");
         three
     }
 
-    /// Who of those that run announces what.
+    /// Polls the running nodes, and returns each announced topic with the node that announced it.
     fn look(&mut self, it: &Example, running: &[u8], now_ms: u64) -> Vec<(u8, Topic)> {
         let look = |&me: &u8| {
             let events = self.0[usize::from(me) - 1].look(&ClusterView { me: me.into(), ..it.view() }, now_ms);
@@ -38,7 +38,7 @@ fn each_event_is_announced_by_one_node() {
     it.on_air("/a", 3, 9, 1, &[3]);
     assert_eq!(three.look(&it, &[1, 2, 3], 3_000), [], "the same source under a new claim");
     it.heard(1).age_ms = 3_000;
-    assert_eq!(three.look(&it, &[2, 3], 6_000), [], "it had said all before it died");
+    assert_eq!(three.look(&it, &[2, 3], 6_000), [], "node 1 announced everything before it died");
 }
 
 #[test]
@@ -66,3 +66,5 @@ fn a_pause_is_no_death_and_the_last_node_tells_of_the_others() {
         assert_eq!(three.look(&it, &[3], now_ms), vec![(3, NodeDown); count]);
     }
 }
+
+//~ Three>Announcers three>announcers look>poll it>example the_next_node_steps_in_for_one_that_had_just_died>next_node_announces_for_a_dead_node a_pause_is_no_death_and_the_last_node_tells_of_the_others>pause_is_ignored_and_last_node_announces_the_others_down

@@ -1,34 +1,35 @@
-//! Where a mount is in the local Icecast.
+//! Maps mounts to paths in the local Icecast.
 //!
-//! Icecast has one source for a path, and its listeners end with that source. So where encoders may send to it, they and the daemon's
-//! feed have a path each, and an alias leads listeners to the feed: they hear the mount log, whoever sends and wherever.
+//! Icecast allows one source per path, and disconnects the listeners when that source ends. If encoders may connect to
+//! Icecast, they therefore use a different path than the daemon's feed. An alias sends listeners to the feed, so they
+//! hear the mount's log whichever node the encoder is on.
 
 use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_machine::MountName;
 
-/// Where mounts are. All paths of our own begin with `/_stream`, as no mount's does.
+/// How mounts map to Icecast paths. Internal paths start with `/_stream`, which no mount may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layout {
-    /// Only the daemon sends to it, at the mount's own path.
+    /// Only the daemon sends to Icecast, at the mount's own path.
     ListenersOnly,
-    /// Proxying is off: the mount's own path is left to encoders.
+    /// Proxying is off, and the mount's own path is reserved for encoders.
     WithSources,
 }
 
 impl Layout {
-    /// Where the daemon feeds a mount.
+    /// The path to which the daemon feeds a mount.
     #[must_use]
     pub fn fed(self, mount: &MountName) -> String {
         format!("{}{mount}", self.prefix())
     }
 
-    /// Where Icecast has a mount that it fetches from the front.
+    /// The path of the on-demand relay that fetches a mount from the HTTP server.
     #[must_use]
     pub fn relayed(self, mount: &MountName) -> String {
         format!("{STREAM_PREFIX}{}", self.fed(mount))
     }
 
-    /// Where the daemon, and nobody else, hears what an encoder sends.
+    /// The secret path at which the daemon reads an encoder's audio.
     #[must_use]
     pub fn inlet(mount: &MountName, secret: &str) -> String {
         format!("{STREAM_PREFIX}/admin/{secret}{mount}")
@@ -48,3 +49,5 @@ impl Layout {
         }
     }
 }
+
+//~ fed>feed_path relayed>relay_path inlet>inlet_path fed_at>mount_of_feed

@@ -1,4 +1,4 @@
-//! Icecast's list of its mounts (`/admin/listmounts`).
+//! Parses Icecast's mount list (`/admin/listmounts`).
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use quick_xml::{Reader, events::Event};
 
 use super::Layout;
 
-/// How many hear each mount there, without the daemon's own connections, and besides those that the front counts: to it a relay is
-/// one listener.
+/// Counts each mount's listeners on Icecast. The daemon's own connections are excluded. One listener per relay is
+/// subtracted, because the HTTP server already counts the relay as a listener.
 ///
 /// # Errors
-/// What is wrong with the list.
+/// The list is malformed.
 pub fn listeners(listing: &str, layout: Layout) -> Result<BTreeMap<MountName, u32>, String> {
     let (mut reader, mut heard) = (Reader::from_str(listing), BTreeMap::<_, u32>::new());
     let (mut mount, mut in_listeners) = (None, false);
@@ -26,7 +26,7 @@ pub fn listeners(listing: &str, layout: Layout) -> Result<BTreeMap<MountName, u3
             }
             Event::Start(start) => in_listeners = start.name().as_ref() == "listeners",
             Event::Text(text) if in_listeners => {
-                let count: u32 = text.trim().parse().map_err(|_| "its listeners are no number")?;
+                let count: u32 = text.trim().parse().map_err(|_| "a listener count is not a number")?;
                 if let Some((name, counted)) = mount.take().filter(|(_, counted)| count > *counted) {
                     let sum = heard.entry(name).or_default();
                     *sum = sum.saturating_add(count - counted);
@@ -43,7 +43,7 @@ pub fn listeners(listing: &str, layout: Layout) -> Result<BTreeMap<MountName, u3
 mod tests {
     use super::*;
 
-    /// As Icecast 2.4.4 writes it.
+    /// The listing has the format of Icecast 2.4.4.
     #[test]
     fn everybody_is_counted_once() {
         let source = |mount: &str, listeners: u32| {
@@ -57,8 +57,10 @@ mod tests {
             listeners(&listing, layout).unwrap().iter().map(|(name, n)| format!("{name} {n}")).collect::<Vec<_>>()
         };
         assert_eq!(heard(Layout::ListenersOnly), ["/a.mp3 2", "/c 1", "/é&b.ogg 12"]);
-        assert_eq!(heard(Layout::WithSources), ["/a.mp3 3"], "the others are encoders', and the daemon hears them");
+        assert_eq!(heard(Layout::WithSources), ["/a.mp3 3"], "the other paths are inlets, which only the daemon reads");
         assert!(listeners("<icestats/>", Layout::ListenersOnly).unwrap().is_empty());
         assert!(listeners("<icestats><source mount=\"/a\"></icestats>", Layout::ListenersOnly).is_err());
     }
 }
+
+//~ heard>counts everybody_is_counted_once>each_listener_is_counted_once

@@ -1,6 +1,8 @@
-//! Icecast's URL authentication: how it is told to ask the daemon about sources, what it asks, and what it is answered.
+//! Icecast's URL authentication, by which it asks the daemon whether to accept a source: the configuration, the request
+//! and the response.
 //!
-//! 2.4 leads only listeners by aliases. 2.5 leads sources so as well, to the feed's path, and is told in the answer to put them back.
+//! Icecast 2.4 applies aliases only to listeners. 2.5 also applies them to sources, which would land on the feed's
+//! path, so the response rewrites the path back.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -9,17 +11,19 @@ use autoradio_machine::{Catalog, MountName};
 
 use super::{Dialect, Doc, IcecastConfig, Layout};
 
-/// Where the front is asked.
+/// The path on the HTTP server to which Icecast sends authentication requests.
 pub const LOGIN_PATH: &str = "/admin/icecast-login";
-/// Who asks.
+/// The user name in Icecast's authentication requests.
 pub const LOGIN_USER: &str = "icecast";
-/// The header of 2.5's answers; 2.4 has one by default.
+/// The response header that carries the result for 2.5. Icecast 2.4 has a default header.
 const RESULT: &str = "x-icecast-auth-result";
 
-/// Each mount that Icecast asks about has a thread there, and in a reload new listeners wait 85 ms for each (measured with 2.4.4).
+/// Icecast runs a thread for each mount with URL authentication. During a reload, new listeners wait 85 ms per such
+/// mount (measured with 2.4.4).
 const INLETS_MAX: usize = 50;
 
-/// The mounts whose sources may send to an Icecast: the oldest. The front serves those of the others.
+/// The mounts whose encoders may connect to Icecast, which are the oldest ones. The HTTP server accepts the encoders of
+/// the rest.
 #[must_use]
 pub fn with_inlets(catalog: &Catalog) -> BTreeSet<MountName> {
     let mut mounts: Vec<_> = catalog.mounts.keys().collect();
@@ -27,26 +31,26 @@ pub fn with_inlets(catalog: &Catalog) -> BTreeSet<MountName> {
     mounts.into_iter().take(INLETS_MAX).cloned().collect()
 }
 
-/// What Icecast asks.
+/// An authentication request from Icecast.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Login {
-    /// For which mount.
+    /// The mount that the encoder wants to use.
     pub mount: MountName,
-    /// Whether a title is sent, and no sound; `None` where that is not known, since 2.4 says so of every source whose path came
-    /// percent-encoded.
+    /// Whether this is a title update rather than a source connection. `None` if unknown: 2.4 marks every source with a
+    /// percent-encoded path as a title update.
     pub is_title: Option<bool>,
     /// The encoder's address.
     pub from: IpAddr,
-    /// The name that it gave.
+    /// The encoder's user name.
     pub user: String,
-    /// The password that it gave.
+    /// The encoder's password.
     pub password: String,
-    /// Its program; 2.4 does not say.
+    /// The encoder's user agent. Icecast 2.4 does not send it.
     pub agent: Option<String>,
 }
 
 impl Login {
-    /// From a request and its form.
+    /// Parses a request's head and form-encoded body.
     #[must_use]
     pub fn parse(head: &RequestHead, form: &[u8]) -> Option<Self> {
         let field = |name: &str| {
@@ -69,19 +73,19 @@ impl Login {
     }
 }
 
-/// What Icecast is answered.
+/// The result of an authentication request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict<'a> {
-    /// An encoder may send, at the mount's own path.
+    /// The encoder is accepted, and sends to the mount's own path.
     Source(&'a MountName),
-    /// It may do what it asked for, where it did.
+    /// The request is allowed at its current path.
     Granted,
-    /// It may not.
+    /// The request is denied.
     Refused,
 }
 
 impl Verdict<'_> {
-    /// The whole answer, in the words of both versions.
+    /// The complete HTTP response, with the headers for both 2.4 and 2.5.
     #[must_use]
     pub fn answer(self) -> String {
         let granted = format!("icecast-auth-user: 1\r\n{RESULT}: ok\r\n");
@@ -96,13 +100,13 @@ impl Verdict<'_> {
     }
 }
 
-/// Where Icecast asks about a mount; `None` where it takes no sources.
+/// The authentication URL of a mount, or `None` if Icecast does not accept sources for it.
 fn url(config: &IcecastConfig, name: &MountName) -> Option<String> {
     let front = config.front.filter(|_| config.layout == Layout::WithSources && config.inlets.contains(name))?;
     Some(format!("http://{front}{LOGIN_PATH}?mount={}", percent_encode(name.as_str(), b"/.")))
 }
 
-/// The mount that encoders send to.
+/// Writes the hidden mount that encoders send to.
 pub(super) fn inlet(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     let Some(url) = url(config, name) else { return };
     doc.element("mount", &[("type", "normal")], |doc| {
@@ -127,7 +131,7 @@ pub(super) fn inlet(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     });
 }
 
-/// What the feed's mount has, at which 2.5 meets encoders.
+/// Writes the authentication of the feed's mount, where the alias of 2.5 also sends encoders.
 pub(super) fn of_feed(doc: &mut Doc, config: &IcecastConfig, name: &MountName) {
     if let Some(url) = url(config, name).filter(|_| config.dialect == Dialect::V25) {
         let may = [
@@ -155,3 +159,5 @@ fn options(doc: &mut Doc, config: &IcecastConfig, own: &[(&str, &str)]) {
         doc.empty("option", &[("name", name), ("value", value)]);
     }
 }
+
+//~ answer>response may>rules of_feed>feed_authentication front>http_address RESULT>RESULT_HEADER

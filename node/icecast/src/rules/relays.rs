@@ -1,15 +1,15 @@
-//! Which mounts the local Icecast fetches for itself.
+//! Selects the mounts that the local Icecast relays on demand.
 
 use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, Mount, MountName};
 
-/// An origin and its two followers: up to so many nodes each has every mount that is on air.
+/// In a cluster of up to this size, every node has every live mount, as its origin or one of two followers.
 const ALL_COPY_MAX: usize = 3;
 
-/// The mounts that the local Icecast fetches from the front when somebody asks it for one that it is not fed. That does not hang on
-/// what is on air, so that sources come and go without a reload. A relay that is taken out of the configuration lets its listeners go:
-/// one that was there before stays as long as its mount.
+/// The mounts that need an on-demand relay from the HTTP server, because this node may not feed them. The result does
+/// not depend on which mounts are live, so sources come and go without a reload. A relay in `before` stays as long as
+/// its mount exists, because removing it would disconnect its listeners.
 #[must_use]
 pub fn relayed(before: &BTreeSet<MountName>, catalog: &Catalog) -> BTreeSet<MountName> {
     let may_be_unfed = |name: &MountName, mount: &Mount| {
@@ -31,10 +31,12 @@ mod tests {
         let [mut three, mut four] = [3, 4].map(Example::nodes);
         three.on_air("/a", 2, 7, 1, &[2]);
         four.mount("/a");
-        assert_eq!(relayed(&none, &three.view.catalog), none, "all three have it, and feed it");
-        assert_eq!(relayed(&none, &four.view.catalog), one, "also before it is on air");
+        assert_eq!(relayed(&none, &three.view.catalog), none, "all three nodes feed the mount");
+        assert_eq!(relayed(&none, &four.view.catalog), one, "even before the mount is live");
         assert_eq!(relayed(&one, &three.view.catalog), one, "the fourth node has left");
         three.view.catalog.mounts.clear();
-        assert_eq!(relayed(&one, &three.view.catalog), none, "it was deleted");
+        assert_eq!(relayed(&one, &three.view.catalog), none, "the mount was deleted");
     }
 }
+
+//~ ALL_COPY_MAX>FULL_REPLICATION_NODES_MAX relays_are_where_a_node_may_lack_a_mount_and_nobody_is_let_go_by_a_new_configuration>relay_is_added_when_needed_and_kept_until_the_mount_is_deleted

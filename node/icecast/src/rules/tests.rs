@@ -73,7 +73,7 @@ fn bursts() {
 }
 
 proptest::proptest! {
-    /// Whatever people type comes back from a reader of XML as it was, without control characters.
+    /// An XML parser reads any user text back unchanged, apart from control characters.
     #[test]
     fn hostile_texts_are_read_back(title in "\\PC{0,40}", description in proptest::string::string_regex("(?s).{0,40}").unwrap()) {
         let mut settings = example::mount();
@@ -100,3 +100,5 @@ proptest::proptest! {
         proptest::prop_assert_eq!(found.get("stream-description").cloned().unwrap_or_default(), clean(&description));
     }
 }
+
+//~ without_front>without_http

@@ -16,7 +16,7 @@ pub(super) struct Candidates {
     claims: SharedMap<MountName, Claim>,
     by_claims: BTreeSet<MountName>,
     with_files: BTreeSet<MountName>,
-    /// The part of `with_files` for which a file has been transcoded.
+    /// The subset of `with_files` that has a transcoded file.
     with_rendition: BTreeSet<MountName>,
     /// The mounts that were in use at the last poll.
     in_use: BTreeSet<MountName>,
@@ -61,7 +61,7 @@ impl Candidates {
         due
     }
 
-    /// Looks up again which mounts have a transcoded file. Renditions are not in the catalog.
+    /// Refreshes the set of mounts that have a transcoded file. Renditions are not in the catalog.
     pub(super) fn find_renditions(&mut self, exists: impl Fn(&FileName, &MountName) -> bool) {
         let has_one = |name: &&MountName| {
             self.mounts.get(*name).is_some_and(|mount| mount.files().any(|file| exists(file, name)))

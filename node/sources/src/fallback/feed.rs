@@ -19,16 +19,16 @@ const STEP: Duration = Duration::from_millis(250);
 /// The shortest pause between two steps, in case the frames have no duration.
 const STEP_MIN: Duration = Duration::from_millis(10);
 
-/// A piece of a fallback.
+/// An item read from a fallback.
 pub(super) enum Piece {
     Cut(Cut),
     Title(String),
-    /// The place in the fallback that the next cut has, for a node that takes the fallback over.
+    /// The position of the next cut within the fallback, so that another node can resume there.
     Place(Count),
 }
 
 impl Piece {
-    /// How long it plays.
+    /// The item's playing time.
     pub(super) fn length(&self) -> Duration {
         match self {
             Self::Cut(cut) => Duration::from_micros(cut.duration_us.into()),
@@ -49,14 +49,15 @@ pub(super) struct Choice {
     pub(super) fallback: Fallback,
     pub(super) content_type: String,
     pub(super) format: Format,
-    /// Whether every player of the mount can continue with it.
+    /// Whether every player of the mount can decode the fallback's format without reconnecting.
     pub(super) is_compatible: bool,
     pub(super) feed: Feed,
 }
 
 impl Choice {
-    /// The best fallback that has audio. A compatible programme is preferred to one that some players cannot follow, and any
-    /// programme to silence. `patience` is the time for copying another mount's log to this node.
+    /// Chooses the best fallback that has audio. A compatible programme is preferred to one that some players cannot
+    /// decode, and any programme to silence. `copy_timeout` limits the wait for another mount's log to be replicated to
+    /// this node.
     pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, patience: Duration) -> Option<Self> {
         let mut incompatible = None;
         for fallback in &mount.fallback {
@@ -99,8 +100,8 @@ impl Choice {
 }
 
 impl Feed {
-    /// Moves to the frame after the log's last, if that is from this fallback. Otherwise another mount is read from `deficit` in
-    /// its past. Returns the part of the deficit for which the feed has no audio.
+    /// If the log's last frame came from this fallback, resumes after that frame. Otherwise a fallback mount is read
+    /// from `deficit` before its end. Returns the part of the deficit for which the feed has no audio.
     pub(super) async fn seek(&mut self, live: &LiveMount, deficit: Duration) -> Duration {
         let place = live.with_log(|log| log.newest_progress());
         match self {
@@ -111,7 +112,8 @@ impl Feed {
         Duration::ZERO
     }
 
-    /// The next pieces, about `wanted` long. Empty if another mount has no new frame; `None` if the fallback has ended.
+    /// Takes about `wanted` of audio. The result is empty if a fallback mount has no new frame, and `None` if the
+    /// fallback has ended.
     pub(super) fn take(&mut self, wanted: Duration) -> Option<Vec<Piece>> {
         match self {
             Self::Mount(reader) => reader.take(wanted),
@@ -120,7 +122,7 @@ impl Feed {
         }
     }
 
-    /// Waits until the mount's clock has room for more, and takes that. Nothing is lost if the future is dropped.
+    /// Waits until the mount's playout clock has room, and takes enough audio to fill it. Cancel safe.
     pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<Piece>> {
         let lead_us = || live.lead_us().unwrap_or(0);
         let Self::Mount(reader) = self else {
@@ -134,3 +136,5 @@ impl Feed {
         self.take(duration(TOLERANCE_US - lead_us()))
     }
 }
+
+//~ Piece>FeedItem Place>Progress place>progress patience>copy_timeout

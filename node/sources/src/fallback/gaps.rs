@@ -14,10 +14,10 @@ use crate::Context;
 
 /// A shorter gap is filled with silence, which is less noticeable than a fragment of another programme.
 const PROGRAMME_MIN: Duration = Duration::from_secs(1);
-/// The time for copying a fallback's log to this node. The source's frames wait meanwhile.
+/// The timeout for replicating a fallback's log to this node. The source's frames wait meanwhile.
 const COPY_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The [`GapFiller`] of the daemon.
+/// The [`GapFiller`] that takes audio from the mount's fallbacks.
 pub struct FallbackFiller(pub Context);
 
 #[async_trait::async_trait]
@@ -46,12 +46,14 @@ impl GapFiller for FallbackFiller {
                 pieces.into_iter().filter_map(|piece| if let Piece::Cut(cut) = piece { Some(cut) } else { None }),
             );
         }
-        // If the fallback had too little, the rest shows as a steady deficit and is filled later.
+        // If the fallback had too little audio, the remainder shows as a steady deficit and is filled later.
         if cuts.is_empty() { silence } else { cuts }
     }
 }
 
-/// Silence that follows the log; empty if its codec has none.
+/// Generates silence in the log's format. The result is empty if the codec is not supported.
 pub(super) fn silence(live: &LiveMount, length: Duration) -> Vec<Cut> {
     live.with_log(Silence::after).map(|mut silence| silence.next(length)).unwrap_or_default()
 }
+
+//~ pieces>items piece>item

@@ -1,5 +1,7 @@
-//! What is heard of a mount while no source sends: frames of another mount, files, or silence, put into its log as if a source had sent
-//! them. So they are the same on every node, and listeners notice nothing but another programme.
+//! Plays another mount, files or silence while a mount has no source.
+//!
+//! Fallback frames are written to the mount's log like a source's. Every node therefore serves the same audio, and
+//! listeners stay connected.
 
 mod candidates;
 mod feed;
@@ -21,7 +23,7 @@ use autoradio_stream::origin::Claims;
 
 use crate::Context;
 
-/// Sees to the mounts that have a fallback, until the node stops.
+/// Starts the fallback tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.lasting.keep("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {

@@ -17,15 +17,15 @@ use tokio::{sync::watch, time::timeout};
 use super::feed::Piece;
 use crate::Context;
 
-/// A mount that has had no frame for this long, besides the length of its last, is no longer a fallback.
+/// A fallback mount counts as stalled when its next frame is this much overdue.
 const IDLE_MAX: Duration = Duration::from_secs(2);
-/// The most that is read at once.
+/// The maximum size of one read.
 const READ_BYTES: usize = 256 * 1024;
 
-/// A place in another mount's log.
+/// A cursor in another mount's log.
 pub(super) struct MountReader {
     live: Arc<LiveMount>,
-    /// Keeps the log copied to this node.
+    /// Keeps the log replicated to this node.
     _listening: Listening,
     appends: watch::Receiver<u64>,
     /// The last frame that was read.
@@ -64,7 +64,7 @@ impl MountReader {
         &self.content_type
     }
 
-    /// The id under which places in one epoch of this mount are recorded.
+    /// The id under which progress through one epoch of this mount is recorded.
     fn place_id(&self, epoch: u64) -> u64 {
         mix(mix(self.live.created()) ^ epoch)
     }
@@ -123,3 +123,5 @@ impl MountReader {
         Some(pieces)
     }
 }
+
+//~ place_id>progress_id place>progress is_place>is_resume_point pieces>items

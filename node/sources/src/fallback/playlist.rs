@@ -1,4 +1,4 @@
-//! A mount's files, one after the other, again and again.
+//! Plays a mount's fallback files in a loop.
 
 use std::{collections::VecDeque, io, time::Duration};
 
@@ -11,16 +11,16 @@ use tokio::task::spawn_blocking;
 use super::{feed::Piece, renditions::ready};
 use crate::Context;
 
-/// What is parsed at once: a quarter of a second at 128 kbit/s.
+/// The bytes parsed per step: a quarter of a second at 128 kbit/s.
 const STEP_BYTES: usize = 4_096;
-/// What is read from disk at once, and so what each playing mount holds in memory.
+/// The size of one disk read, and so the memory that each playing mount holds.
 const READ_BYTES: usize = 32 << 10;
 
 /// The part of a file that has not been played yet.
 struct Unplayed {
     buffer: Bytes,
     pieces: VecDeque<Value>,
-    /// How much of the first piece has been read.
+    /// The bytes already read from the first chunk.
     offset: usize,
 }
 
@@ -33,7 +33,7 @@ impl Unplayed {
         self.buffer.is_empty() && self.pieces.is_empty()
     }
 
-    /// The next [`STEP_BYTES`] at most.
+    /// Returns up to [`STEP_BYTES`] more bytes.
     fn step(&mut self) -> io::Result<Bytes> {
         if self.buffer.is_empty()
             && let Some(piece) = self.pieces.front()
@@ -95,20 +95,20 @@ impl Track {
     }
 }
 
-/// Plays the mount's files in turn. The list is read again at the end of each.
+/// Plays the mount's files in order. The list of files is reloaded after each file.
 pub(super) struct Playlist {
     ctx: Context,
     mount: MountName,
-    /// The format of all of them.
+    /// The format that all played files share.
     format: Format,
-    /// The index of the one that plays, among the mount's files.
+    /// The index of the current file among the mount's files.
     at: usize,
     track: Track,
     title: Option<String>,
 }
 
 impl Playlist {
-    /// Begins with the file at this index, if it has been transcoded. Also returns its MIME type.
+    /// Starts with the file at index `at`, if it has been transcoded. Also returns its MIME type.
     pub(super) fn open(ctx: &Context, mount: &MountName, at: usize, name: &FileName) -> Option<(String, Self)> {
         let (made, pieces) = ready(ctx, mount, name, None)?;
         let (format, content_type) = (ctx.rendition_formats.of(&made, &pieces)?, made.content_type.clone());
@@ -120,7 +120,7 @@ impl Playlist {
         &self.format
     }
 
-    /// Continues at a place that a playlist of this mount has recorded, if `place` is one.
+    /// Resumes at `progress`, if it refers to one of this mount's files.
     pub(super) async fn seek(&mut self, place: Option<Progress>) {
         let Some(place) = place else { return };
         let Some((at, title, track)) = self.in_turn().find(|(.., track)| track.content == place.sender) else { return };
@@ -132,7 +132,8 @@ impl Playlist {
         }
     }
 
-    /// The next frames: at least `least`, or up to the end of a file. `None` if there is no file any more, or it cannot be read.
+    /// Reads at least `least` of audio, or up to the end of the file. `None` if no file is left or the file cannot be
+    /// read.
     pub(super) fn next(&mut self, least: Duration) -> Option<Vec<Piece>> {
         // The store logs a failed read, and stops the node.
         if self.track.peek().ok()?.is_none() {
@@ -151,7 +152,7 @@ impl Playlist {
         Some(pieces)
     }
 
-    /// The files that are ready in this format, from the next one on, each with its index and title.
+    /// The files that are transcoded to this format, starting after the current one, each with its index and title.
     fn in_turn(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
         let settings = self.ctx.raft.catalog().mounts.get(&self.mount).cloned();
         let files: Vec<_> = settings.iter().flat_map(|mount| mount.files().cloned().enumerate()).collect();
@@ -189,3 +190,5 @@ mod tests {
         assert_eq!(played, pieces.concat());
     }
 }
+
+//~ Unplayed>FileReader pieces#0>chunks pieces#1>chunks piece>chunk pieces#12>items place>progress made>rendition in_turn>upcoming pieces_of_any_length_are_played_whole_and_in_order>chunks_of_any_length_are_played_whole_and_in_order

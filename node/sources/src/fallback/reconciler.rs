@@ -23,24 +23,25 @@ use crate::relay::rules as relay;
 const EVERY: Duration = Duration::from_millis(100);
 /// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
 const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
-/// The second node waits so much longer than the first, the third twice as much: one claim is enough.
+/// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
 const APART: Duration = Duration::from_millis(400);
 
-/// A longer time between two polls means that this process was paused. Sources and peers then get as long to deliver their backlog.
+/// A longer gap between two polls means that this process was paused. Sources and peers then get the same time to
+/// deliver their backlog.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The pause after a fallback has ended or could not begin, in which a source can take the slot.
+/// The delay after a fallback has ended or failed to start, during which a source can take the slot.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 
 /// The state of one mount that has a fallback.
 #[derive(Default)]
 struct Watch {
     clock: VacancyClock,
-    /// From the last fallback's claim, whichever node held it.
+    /// Copied from the last fallback's claim, whichever node held it.
     outage: Outage,
     not_before: Duration,
 }
 
-/// A node that stands in for a source.
+/// The task that plays a mount's fallback on this node.
 struct StandIn {
     task: JoinHandle<()>,
     _stop: DropGuard,
@@ -50,13 +51,13 @@ struct StandIn {
 struct Reconciler {
     candidates: Candidates,
     watches: BTreeMap<MountName, Watch>,
-    /// The time of the last poll, and of the last pause's end.
+    /// The time of the last poll. `woke` is when the last pause of this process ended.
     polled: Duration,
     woke: Duration,
     running: BTreeMap<MountName, StandIn>,
 }
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(EVERY);
@@ -136,3 +137,5 @@ fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name
         Fallback::File(_) => false,
     })
 }
+
+//~ EVERY>POLL_INTERVAL RENDITIONS_EVERY>RENDITION_SEARCH_INTERVAL APART>TURN_DELAY StandIn>FallbackTask Watch>MountState watches>mounts watch>state

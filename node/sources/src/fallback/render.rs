@@ -1,4 +1,4 @@
-//! Transcodes a file into a mount's format, and stores what comes of it.
+//! Transcodes a fallback file into a mount's format and stores the result, which is called a *rendition*.
 
 use std::{io, time::Duration};
 
@@ -16,9 +16,9 @@ use tokio::{
 use super::{render_slots::RenderSlots, renditions::is_stored};
 use crate::Context;
 
-/// How long one run of ffmpeg may take: an hour of sound takes a minute or two.
+/// The timeout for one ffmpeg run. An hour of audio takes a minute or two.
 const RUN_LIMIT: Duration = Duration::from_secs(900);
-/// `cache:` lets it go back in its input: MP4 has its index at the end.
+/// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
 const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 
 /// A rendition that is missing.
@@ -27,7 +27,7 @@ pub(super) struct Wanted {
     pub(super) mount: MountName,
     pub(super) name: FileName,
     pub(super) file: StoredFile,
-    /// What the mount is heard in; `None` where no source has sent to it.
+    /// The mount's format, or `None` if no source has connected yet.
     pub(super) format: Option<Format>,
     pub(super) bitrate_bits_per_s: u64,
 }
@@ -36,17 +36,17 @@ pub(super) struct Wanted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rendered {
     InWantedFormat,
-    /// ffmpeg cannot match the mount's format. The file still plays, but not every player can follow.
+    /// ffmpeg cannot match the mount's format. The file still plays, but some players cannot decode the change.
     InOtherFormat,
 }
 
 impl Wanted {
-    /// Whether a rendition that is made for this also satisfies `newer`.
+    /// Whether a rendition made for this request also satisfies `newer`.
     pub(super) fn serves(&self, newer: &Self) -> bool {
         self.file == newer.file && (newer.format.is_none() || fits(newer.format.as_ref(), self.format.as_ref()))
     }
 
-    /// What `radioctl status` shows after an attempt with this result.
+    /// The problem to show in `radioctl status` after an attempt with this result.
     pub(super) fn problem(&self, result: Result<Rendered, String>) -> Option<String> {
         let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
         let why = match result {
@@ -67,10 +67,10 @@ pub(super) fn fits(format: Option<&Format>, own: Option<&Format>) -> bool {
     own.is_some_and(|own| format.is_none_or(|format| format.can_go_on_with(own)))
 }
 
-/// Makes and stores a rendition.
+/// Transcodes and stores a rendition.
 ///
 /// # Errors
-/// Why there is none, and what to do.
+/// Returns a message with the cause and the fix.
 pub(super) async fn render(ctx: &Context, wanted: &Wanted, slots: &RenderSlots) -> Result<Rendered, String> {
     let _permit = slots.acquire(wanted.file.bytes).await;
     let original = ctx.raft.read(|machine| machine.file_pieces(wanted.file));
@@ -90,7 +90,7 @@ async fn encode_and_store(
     encoding: &Encoding,
     slots: &RenderSlots,
 ) -> Result<(), String> {
-    // The result waits on disk until it is known to be complete and to fit.
+    // The output is spooled to disk until it is known to be complete and within the quota.
     let dir = ctx.config.data_dir.clone();
     let spool = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
     let mut spool = File::from_std(spool.map_err(io::Error::other).and_then(|made| made).map_err(spool_failed)?);
@@ -98,8 +98,9 @@ async fn encode_and_store(
     let mut reservation = slots.reserve(bytes);
     ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes()))?;
     let content = getrandom::u64().map_err(|error| error.to_string())?;
-    let store =
-        async |command| ctx.raft.propose(command).await.map_err(|error| format!("it cannot be stored: {error}"));
+    let store = async |command| {
+        ctx.raft.propose(command).await.map_err(|error| format!("cannot store the transcoded file: {error}"))
+    };
     spool.rewind().await.map_err(spool_failed)?;
     for offset in (0..bytes).step_by(FILE_PIECE_BYTES) {
         let mut piece = vec![0; FILE_PIECE_BYTES.min(bytes - offset)];
@@ -110,14 +111,15 @@ async fn encode_and_store(
     let file = StoredFile { content, bytes };
     let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
     store(wanted.name.put_rendition(&wanted.mount, &rendition)).await?;
-    tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "the file is ready to be its fallback");
+    tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "transcoded the fallback file");
     Ok(())
 }
 
-/// The first encoding that can follow the mount's stream, and its format. If none can, the first one that works at all.
+/// Returns the first encoding that is compatible with the mount's stream, and its format. If none is, returns the first
+/// that works.
 async fn choose(wanted: &Wanted, original: &[Value]) -> Result<(Encoding, Format), String> {
     let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
-    let mut nearest = Err("it has no audio; upload another file with radioctl put-file".to_owned());
+    let mut nearest = Err("the file has no audio; upload another with radioctl put-file".to_owned());
     for candidates in [own.unwrap_or_default(), Encoding::usual(wanted.mount.as_str())] {
         for encoding in candidates {
             let mut sample = Vec::new();
@@ -137,17 +139,17 @@ async fn choose(wanted: &Wanted, original: &[Value]) -> Result<(Encoding, Format
 }
 
 fn spool_failed(error: io::Error) -> String {
-    format!("the transcoded file cannot be buffered in the data folder: {error}")
+    format!("cannot buffer the transcoded file in the data directory: {error}")
 }
 
-/// Writes what ffmpeg makes of a file to `result`, and returns its length.
+/// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
 async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
     let (ffmpeg, mut input, output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
     ffmpeg.in_the_background();
     let write = async move {
         for piece in original {
-            let piece = piece.load().map_err(|error| format!("it cannot be read: {error}"))?;
-            // It has read enough, or has failed: its end tells.
+            let piece = piece.load().map_err(|error| format!("cannot read the file: {error}"))?;
+            // ffmpeg has read enough or has failed. Its exit status shows which.
             if input.write_all(&piece).await.is_err() {
                 break;
             }
@@ -159,10 +161,12 @@ async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite
             tokio::io::copy(&mut output.take(FILE_BYTES_MAX as u64 + 1), result).await.map_err(spool_failed)?;
         let bytes = usize::try_from(copied).ok().filter(|bytes| *bytes <= FILE_BYTES_MAX);
         bytes.ok_or_else(|| {
-            format!("in the mount's format it has more than {} MiB; give a shorter one", FILE_BYTES_MAX >> 20)
+            format!("the transcoded file is larger than {} MiB; upload a shorter one", FILE_BYTES_MAX >> 20)
         })
     };
     let done = timeout(RUN_LIMIT, async { tokio::try_join!(write, read) }).await;
     let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_LIMIT:?}"))??;
     ffmpeg.ended().await.map(|()| bytes)
 }
+
+//~ RUN_LIMIT>RUN_TIMEOUT Wanted>RenditionRequest Rendered>RenderOutcome serves>satisfies fits>is_compatible piece>chunk

@@ -1,4 +1,4 @@
-//! Limits for the renditions that a node makes at the same time.
+//! Limits concurrent transcoding of fallback files.
 
 use std::sync::{
     Arc,
@@ -7,12 +7,13 @@ use std::sync::{
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// How many long files are transcoded at once, and how many short ones besides. Each takes an ffmpeg process of about 50 MB.
+/// The maximum number of concurrent runs, counted separately for long and short files. Each run is an ffmpeg process of
+/// about 50 MB.
 const RUNS_MAX: usize = 4;
 /// A file up to this size is transcoded within seconds, and never waits for a longer one.
 const SHORT_BYTES_MAX: usize = 4 << 20;
 
-/// The limits. Clones share them.
+/// The transcoding permits and the reserved storage. Clones share them.
 #[derive(Clone)]
 pub(super) struct RenderSlots(Arc<Shared>);
 
@@ -42,7 +43,8 @@ impl RenderSlots {
         slots.acquire().await.expect("the semaphores are never closed")
     }
 
-    /// Counts bytes towards the quota of all files before they are stored, so that two renditions cannot take the same room.
+    /// Counts bytes towards the file quota before they are stored, so that two renditions cannot use the same free
+    /// space.
     pub(super) fn reserve(&self, bytes: usize) -> Reservation<'_> {
         self.0.reserved_bytes.fetch_add(bytes, Ordering::SeqCst);
         Reservation { total: &self.0.reserved_bytes, bytes }
@@ -54,7 +56,7 @@ impl RenderSlots {
 }
 
 impl Reservation<'_> {
-    /// Returns up to `stored_bytes`, which the store now counts itself.
+    /// Releases up to `stored_bytes` of the reservation, because the store now counts them.
     pub(super) fn shrink(&mut self, stored_bytes: usize) {
         let bytes = stored_bytes.min(self.bytes);
         self.bytes -= bytes;

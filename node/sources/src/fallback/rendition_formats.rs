@@ -8,19 +8,19 @@ use std::{
 use autoradio_machine::{ContentId, Machine, Rendition, StoredFile, Value};
 use autoradio_media::Format;
 
-/// `None` for a rendition that has no sound.
+/// The format is `None` for a rendition without audio.
 type Formats = BTreeMap<ContentId, (StoredFile, Option<Format>)>;
 
-/// The cache. Clones share it.
+/// A cache of rendition formats. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct RenditionFormats(Arc<Mutex<Formats>>);
 
 impl RenditionFormats {
     fn lock(&self) -> MutexGuard<'_, Formats> {
-        self.0.lock().expect("nothing panics while it holds the formats")
+        self.0.lock().expect("the format cache lock is never poisoned")
     }
 
-    /// The format of a rendition with these pieces; `None` if it has no sound or cannot be read.
+    /// The format of a rendition with these chunks. `None` if it has no audio or cannot be read.
     pub(super) fn of(&self, rendition: &Rendition, pieces: &[Value]) -> Option<Format> {
         let cached = self.lock().get(&rendition.file.content).cloned();
         if let Some((_, format)) = cached {
@@ -37,3 +37,5 @@ impl RenditionFormats {
         self.lock().retain(|_, (file, _)| machine.file_pieces(*file).is_some());
     }
 }
+
+//~ pieces>chunks

@@ -21,11 +21,12 @@ use super::{
 };
 use crate::Context;
 
-/// How often missing renditions are looked for.
+/// How often to check for missing renditions.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Each node waits this long for the one before it, which may have no ffmpeg. Two at once only waste CPU.
+/// Each node waits this long for the node ranked before it, which may lack ffmpeg. If two nodes transcode at once, they
+/// only waste CPU.
 const APART: Duration = Duration::from_secs(30);
-/// In a large cluster few nodes have the mount's log, and theirs may be the last turns.
+/// Caps the wait. In a large cluster few nodes have the mount's log, and they may be ranked last.
 const TURNS_MAX: u32 = 6;
 /// The first and the longest wait between two attempts.
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
@@ -74,7 +75,7 @@ impl Attempts {
         Self { wanted, due, backoff: Backoff::new(BACK_OFF.0, BACK_OFF.1), task: None, problem: None }
     }
 
-    /// Takes the result of an attempt that has ended, or starts one that is due. It never waits for one.
+    /// Collects the result of a finished attempt, or starts an attempt that is due. Never blocks on a running one.
     async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
         if let Some(task) = self.task.take_if(|task| task.is_finished()) {
             let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
@@ -98,7 +99,7 @@ impl Attempts {
     }
 }
 
-/// The mount's origin is the first.
+/// This node's rank for transcoding the mount's files. The mount's origin has rank 0.
 fn turn(ctx: &Context, mount: &MountName) -> u32 {
     let turn = fallback::turn(&ctx.view.now(), mount).unwrap_or(TURNS_MAX).min(TURNS_MAX);
     match ctx.raft.catalog().origins.get(mount) {
@@ -112,7 +113,7 @@ fn turn(ctx: &Context, mount: &MountName) -> u32 {
 fn wanted(ctx: &Context, mount: &MountName, name: &FileName) -> Option<Wanted> {
     let live = ctx.on_air.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
-        // It is heard, and not here: others know in what.
+        // The mount is live but not replicated to this node, so only other nodes know its format.
         return None;
     }
     let heard = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
@@ -126,7 +127,7 @@ pub(super) fn is_stored(ctx: &Context, wanted: &Wanted) -> bool {
     ready(ctx, &wanted.mount, &wanted.name, wanted.format.as_ref()).is_some_and(|(made, _)| made.of == wanted.file)
 }
 
-/// A file's rendition with its pieces, if who hears `format` can go on with it.
+/// A file's rendition and its chunks, if a player that decodes `format` can play it.
 pub(super) fn ready(
     ctx: &Context,
     mount: &MountName,
@@ -138,7 +139,7 @@ pub(super) fn ready(
     fits(format, ctx.rendition_formats.of(&made, &pieces).as_ref()).then_some((made, pieces))
 }
 
-/// On the leader, deletes what was unused twice in a row; for ever.
+/// On the leader, deletes content that was unused in two consecutive sweeps. Never returns.
 pub(super) async fn sweep(ctx: &Context) {
     let mut before = Vec::new();
     loop {
@@ -147,10 +148,12 @@ pub(super) async fn sweep(ctx: &Context) {
         let unused = if ctx.raft.leads() { ctx.raft.read(Machine::unused_files) } else { Vec::new() };
         for (delete, _) in unused.iter().filter(|unused| before.contains(*unused)) {
             if let Err(error) = ctx.raft.propose(Command::Delete(delete.clone())).await {
-                tracing::info!(%error, "unused files are left to the next sweep");
+                tracing::info!(%error, "cannot delete unused files; retrying at the next sweep");
                 break;
             }
         }
         before = unused;
     }
 }
+
+//~ CHECK_EVERY>POLL_INTERVAL APART>TURN_DELAY SWEEP_EVERY>SWEEP_INTERVAL keep>reconcile sentence>message heard>stream made>rendition pieces>chunks open>pending

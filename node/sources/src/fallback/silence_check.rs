@@ -73,3 +73,5 @@ mod tests {
         assert_eq!((problem_with("audio/mpeg", mp3), problem_with("audio/ac3", Vec::new())), (None, None));
     }
 }
+
+//~ CHECK_EVERY>POLL_INTERVAL sentence>message

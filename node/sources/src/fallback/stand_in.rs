@@ -27,18 +27,18 @@ use super::{
 };
 use crate::Context;
 
-/// How often a better fallback is looked for.
+/// How often to check for a better fallback.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// The time for copying another mount's log to this node.
+/// The timeout for replicating another mount's log to this node.
 const COPY_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// A fallback that was passed over is tried again after this time.
+/// A fallback that was skipped is retried after this time.
 const PASSED_MAX: Duration = Duration::from_secs(60);
 
 /// Why one fallback ended.
 enum Over {
-    /// A source has come, or the mount is gone.
+    /// A source has connected, or the mount is gone.
     Source,
-    /// It has no more audio, or there is a better one. The mount is still claimed, with this epoch.
+    /// The fallback ran out of audio, or a better one is available. The mount is still claimed, with this epoch.
     Fallback(u64),
 }
 
@@ -52,12 +52,12 @@ pub(super) struct Outage {
 /// The fallback that is playing.
 struct Playing {
     fallback: Fallback,
-    /// Those that are listed before it, and were passed over.
+    /// The fallbacks that are listed before this one and were skipped.
     passed: Vec<Fallback>,
     since: Instant,
 }
 
-/// Plays the best of the mount's fallbacks until a source comes.
+/// Plays the best of the mount's fallbacks until a source connects.
 pub(super) async fn stand_in(
     ctx: &Context,
     claims: &Claims,
@@ -70,14 +70,14 @@ pub(super) async fn stand_in(
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
         let Some(choice) = Choice::best(ctx, &live, &mount, ctx.peers.consensus_timeout(COPY_TIMEOUT)).await else {
-            // Another node may be able to play one, or this node later.
+            // Another node may be able to play a fallback, or this node may later.
             if let Some(epoch) = held {
                 release(claims.context(), name.clone(), epoch);
             }
             sleep(jittered(POLL_EVERY)).await;
             return;
         };
-        // A stalled source must not lose its slot for nothing, nor after it has recovered.
+        // A stalled source keeps its slot if the fallback cannot claim the mount, or if the source has recovered.
         let has_recovered =
             cause == Cause::Stalled && held.is_none() && live.deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
         if !claims.are_possible() || has_recovered {
@@ -120,7 +120,7 @@ async fn play(
 ) -> Over {
     let begun = async {
         let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
-        tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: {} is heard", playing.fallback);
+        tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback);
         let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
         begin(ctx, live, &mut writer, &mut choice).await;
         Ok::<_, Refuse>(writer)
@@ -134,7 +134,7 @@ async fn play(
     let mut writer = match begun {
         Ok(writer) => writer,
         Err(refuse) => {
-            tracing::debug!(mount = %live.name(), "no fallback from this node: {}", refuse.text());
+            tracing::debug!(mount = %live.name(), "cannot claim the mount for its fallback: {}", refuse.text());
             return Over::Source;
         }
     };
@@ -160,7 +160,7 @@ async fn play(
             Ok(()) = catalogs.changed() => {}
             Ok(()) = leases.changed() => {}
         }
-        // After a pause of this process, players have run dry.
+        // After a pause of this process, the players' buffers are empty.
         live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
         match writer.standing(&catalogs.latest(), leases.latest()) {
             Standing::Held => {}
@@ -168,14 +168,14 @@ async fn play(
             Standing::Deleted | Standing::Overtaken(_) | Standing::Lost => return Over::Source,
         }
     };
-    // The next fallback replaces the claim instead.
+    // When another fallback follows, it replaces the claim, so the claim is not released.
     if matches!(over, Over::Source) {
         release(claims.context(), live.name().clone(), writer.epoch());
     }
     over
 }
 
-/// Begins the epoch, with the feed placed so that it repays the deficit.
+/// Begins the epoch, and positions the feed so that it makes up the audio that listeners have missed.
 async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
     if live.lead_us().is_none() {
@@ -233,3 +233,5 @@ impl Playing {
             .is_none_or(|best| best != self.fallback)
     }
 }
+
+//~ POLL_EVERY>POLL_INTERVAL PASSED_MAX>SKIPPED_RETRY_AFTER Over>EndReason Playing>CurrentFallback passed>skipped is_passed>is_skipped stand_in>play_fallbacks pieces>items piece>item

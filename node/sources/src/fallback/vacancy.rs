@@ -8,13 +8,15 @@ use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::{ClusterView, fallback, fitness::is_alive};
 use autoradio_stream::logs::LiveMount;
 
-/// Asking an unreachable holder, and waiting for its last frames, takes about this long. So it begins that much earlier.
+/// Probing an unreachable origin and waiting for its last frames takes about this long, so the takeover starts that
+/// much earlier.
 const ASK_TIME: Duration = Duration::from_millis(700);
 /// A source that has just gone on air is given this long for its first frames.
 const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
-/// The same for `radioctl send`, which resends what listeners lack. From another continent that takes several round trips.
+/// The time for the first frames of `radioctl send`, which resends what listeners missed. From another continent that
+/// takes several round trips.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
-/// The deficit at which a fallback is taken over from a node that may have died, besides the length of a frame.
+/// A fallback is taken over from a node that may have died when the deficit reaches this plus one frame.
 const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 
 /// Why a mount needs its fallback.
@@ -24,7 +26,7 @@ pub(super) enum Cause {
     Disconnected,
     /// The source is connected to this node, and too far behind.
     Stalled,
-    /// The source's connection to this node has broken. A sender comes back with what is missing.
+    /// The source's connection to this node broke. `radioctl send` reconnects and resends the missing audio.
     Interrupted,
     DeadAir,
     Unreachable(NodeId),
@@ -45,12 +47,12 @@ impl Cause {
         })
     }
 
-    /// Whether only this node knows of it, so that it does not wait for its turn.
+    /// Whether only this node can see the cause. If so, the node does not wait for its turn.
     pub(super) fn is_local(self) -> bool {
         matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
     }
 
-    /// The node that has no turn.
+    /// The node that may have died, which is left out of the ranking.
     pub(super) fn suspect(self) -> Option<NodeId> {
         match self {
             Self::Unreachable(node) | Self::FallbackEnded(Some(node)) => Some(node),
@@ -90,13 +92,13 @@ impl Vacancy {
     ) -> Option<Self> {
         let live = ctx.on_air.get(name);
         let source = live.as_ref().and_then(|live| live.source());
-        // The clock of a log that lags says nothing about the mount.
+        // The playout clock of a lagging log does not show the mount's real deficit.
         let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
         let deficit = current.and_then(|live| live.deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let start_time = if is_sender { NEW_SENDER_TIME } else { NEW_SOURCE_TIME };
         let cause = match (source, catalog.origins.get(name)) {
-            // It is making its claim, or has yet to repay the deficit that it found.
+            // The source is still claiming the mount, or has yet to make up the deficit that it found.
             (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // In FLAC, silence takes no bytes.
@@ -128,7 +130,7 @@ impl Vacancy {
     }
 }
 
-/// Times one vacancy.
+/// Measures how long one mount's fallback has been due.
 #[derive(Debug, Default)]
 pub(super) struct VacancyClock {
     seen_since: Option<Duration>,
@@ -145,7 +147,7 @@ impl VacancyClock {
         self.due_since.map(|since| now.saturating_sub(since))
     }
 
-    /// No fallback has audio. The turns start again when one has.
+    /// Called while no fallback has audio, so that the nodes' turns count from when one has.
     pub(super) fn restart_turns(&mut self) {
         self.due_since = None;
     }
@@ -198,3 +200,5 @@ mod tests {
         );
     }
 }
+
+//~ ASK_TIME>PROBE_TIME

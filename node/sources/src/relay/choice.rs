@@ -1,4 +1,4 @@
-//! Which of several URLs is fetched: the first in order that can be had.
+//! Tries a relay's URLs in order, and returns the first that works.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use tokio_util::task::TaskTracker;
 
 use super::{client::Client, error::FetchError, fetch::Fetch, hls::StartAt};
 
-/// A URL that says nothing for so long is not waited for alone: the next one is asked as well.
+/// If a URL has not responded after this time, the next one is tried in parallel.
 const NEXT_AFTER: Duration = Duration::from_millis(700);
 
-/// The first of these that brings sound, and its number; else why none does.
+/// Returns the index and stream of the first URL that delivers audio, or a message with every URL's error.
 pub(super) async fn first_of(
     client: &Client,
     tasks: &TaskTracker,
@@ -50,3 +50,5 @@ pub(super) async fn first_of(
         }
     }
 }
+
+//~ asked>attempts answered>result why>errors NEXT_AFTER>NEXT_URL_DELAY

@@ -1,5 +1,5 @@
-//! Asks other stations' servers. Each address is checked, and then that very one is connected to: what a name means may change
-//! between two looks.
+//! The HTTP client for upstream servers. It checks each resolved address and connects to exactly that address, because
+//! a second DNS lookup could return a different one.
 
 use std::{
     net::{IpAddr, SocketAddr, ToSocketAddrs},
@@ -25,26 +25,26 @@ use url::{Host, Url};
 use super::{error::FetchError, stalled_playlists::StillLists};
 use crate::relay::rules::{Listed, read_playlist};
 
-/// A server that is asked answers within this, from another continent and with TLS too.
+/// Long enough for a response over TLS from another continent.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
-/// How long one address may take to be reached, while there are others.
+/// The connect timeout for each address.
 const CONNECT_LIMIT: Duration = Duration::from_millis(1_500);
-/// Addresses of one name that are tried.
+/// The maximum number of addresses that are tried per host name.
 const ADDRESSES_MAX: usize = 4;
-/// Stations send from a name to a server, and from http to https: two or three times.
+/// Stations usually redirect two or three times, for example to a specific server and from HTTP to HTTPS.
 const REDIRECTS_MAX: usize = 5;
 
-/// A playlist of HLS names some hundred pieces at most.
+/// An HLS playlist lists a few hundred segments at most.
 const PLAYLIST_BYTES_MAX: usize = 256 * 1024;
 
-/// A connection, with TLS or without.
+/// A TCP or TLS connection.
 pub(super) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-/// What a server answered, and its body.
+/// A response whose body can be streamed.
 pub(super) struct Answer {
     pub(super) head: ForeignAnswer,
-    /// Where it was in the end.
+    /// The final URL, after redirects.
     pub(super) url: Url,
     pub(super) from: IpAddr,
     body: Body,
@@ -57,7 +57,7 @@ impl Answer {
         Ok(self.body.next(&mut self.stream).await?)
     }
 
-    /// What is in a playlist.
+    /// Reads the body and parses it as a playlist.
     pub(super) async fn playlist(&mut self) -> Result<Listed, FetchError> {
         let mut text = BytesMut::new();
         let read = async {
@@ -76,33 +76,33 @@ impl Answer {
     }
 }
 
-/// Names that are looked up at once: the threads for it serve the disk, too.
+/// Limits concurrent DNS lookups, because they share the blocking threads with disk IO.
 static LOOK_UPS: Semaphore = Semaphore::const_new(32);
 
-/// Whether a host may be connected to at an address; else why not.
+/// Checks whether a host may be connected to at an address. The error gives the reason.
 type May = dyn Fn(&str, IpAddr) -> Result<(), String> + Send + Sync;
 
-/// Asks servers. Cheap to clone.
+/// The HTTP client of one relay. Cheap to clone.
 #[derive(Clone)]
 pub struct Client {
     may: Arc<May>,
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
-    /// Lists of pieces that it found at their end.
+    /// The HLS playlists that this client has seen stall.
     pub(super) still: StillLists,
 }
 
 impl Client {
-    /// One that asks `may` before each connection.
+    /// Creates a client that calls `address_filter` before each connection.
     pub fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
         Self { may: Arc::new(may), tls: Arc::default(), still: StillLists::default() }
     }
 
-    /// What is at a URL, or where that sends to.
+    /// Sends a GET request and follows redirects.
     pub(super) async fn get(&self, url: &Url) -> Result<Answer, FetchError> {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
             let answer = timeout(ANSWER_LIMIT, self.ask(&url, &request(&url))).await;
-            let answer = answer.map_err(|_| FetchError::Slow { what: "the server's answer" })??;
+            let answer = answer.map_err(|_| FetchError::Slow { what: "the server's response" })??;
             let elsewhere = answer.head.header("location").filter(|_| (300..400).contains(&answer.head.status));
             match (answer.head.status, elsewhere) {
                 (200..300, _) => return Ok(answer),
@@ -141,10 +141,10 @@ impl Client {
 
     async fn connect(&self, url: &Url) -> Result<(Box<dyn Connection>, IpAddr), FetchError> {
         if !matches!(url.scheme(), "http" | "https") {
-            return Err(FetchError::Url(format!("{}: is not fetched", url.scheme())));
+            return Err(FetchError::Url(format!("unsupported scheme {}", url.scheme())));
         }
         let (host, addresses) = self.addresses(url).await?;
-        let mut why = "nobody answers".to_owned();
+        let mut why = "the connection timed out".to_owned();
         for address in addresses {
             match timeout(CONNECT_LIMIT, TcpStream::connect(address)).await {
                 Ok(Ok(stream)) if url.scheme() == "http" => return Ok((Box::new(stream), address.ip())),
@@ -156,7 +156,7 @@ impl Client {
         Err(FetchError::Connection { host, why })
     }
 
-    /// The URL's host, and those of its addresses that may be connected to.
+    /// Resolves the URL's host, and returns it with the addresses that the filter allows.
     async fn addresses(&self, url: &Url) -> Result<(String, Vec<SocketAddr>), FetchError> {
         let port = url.port_or_known_default().unwrap_or(80);
         let (host, found): (String, Vec<SocketAddr>) = match url.host() {
@@ -167,18 +167,18 @@ impl Client {
                 let found = look_up(host.clone(), port).await;
                 (host.clone(), found.map_err(|why| FetchError::Address { host, why })?)
             }
-            None => return Err(FetchError::Url("it has no host".into())),
+            None => return Err(FetchError::Url("no host".into())),
         };
-        let (mut may, mut forbidden) = (Vec::new(), None);
+        let (mut allowed, mut forbidden) = (Vec::new(), None);
         for address in found {
             match (self.may)(&host, address.ip()) {
-                Ok(()) => may.push(address),
+                Ok(()) => allowed.push(address),
                 Err(why) => forbidden = Some(why),
             }
         }
         match forbidden {
-            Some(why) if may.is_empty() => Err(FetchError::Forbidden(why)),
-            _ => Ok((host, may)),
+            Some(why) if allowed.is_empty() => Err(FetchError::Forbidden(why)),
+            _ => Ok((host, allowed)),
         }
     }
 
@@ -191,10 +191,11 @@ impl Client {
     }
 }
 
-/// A name's addresses, of both families in turn: where one of them is broken, the other is not the last that is tried.
+/// Resolves a name. IPv6 and IPv4 addresses alternate, so that a broken family does not use up all attempts.
 async fn look_up(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     let place = LOOK_UPS.acquire().await.map_err(|error| error.to_string())?;
-    // A name server that does not answer holds a thread for half a minute, whoever waits for it: the place is the thread's.
+    // An unresponsive name server blocks the thread for 30 s even if the caller gives up, so the thread holds the
+    // permit.
     let found = tokio::task::spawn_blocking(move || {
         let found = (host.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<_>>);
         drop(place);
@@ -207,16 +208,18 @@ async fn look_up(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     Ok(both.flatten().flatten().take(ADDRESSES_MAX).collect())
 }
 
-/// TLS with whom this system trusts.
+/// A TLS configuration that trusts the system's CA certificates.
 async fn trusting_the_system() -> Result<Arc<ClientConfig>, String> {
     let loaded = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs);
     let loaded = loaded.await.map_err(|error| error.to_string())?;
     let mut roots = RootCertStore::empty();
     let (added, _) = roots.add_parsable_certificates(loaded.certs);
     if added == 0 {
-        return Err("this system trusts nobody; install the package ca-certificates".into());
+        return Err("no trusted CA certificates found; install the package ca-certificates".into());
     }
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.map_err(|error| error.to_string())?;
     Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
 }
+
+//~ ANSWER_LIMIT>RESPONSE_TIMEOUT CONNECT_LIMIT>CONNECT_TIMEOUT Answer>UpstreamResponse LOOK_UPS>DNS_LOOKUPS May>AddressFilter may>address_filter still>stalled_playlists ask>send elsewhere>location secure>start_tls look_up>resolve place>permit trusting_the_system>system_tls_config

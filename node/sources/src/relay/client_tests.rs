@@ -1,4 +1,4 @@
-//! Against servers that answer as others do.
+//! Tests the relay client against mock upstream servers.
 
 use std::{
     collections::BTreeMap,
@@ -15,8 +15,8 @@ use tokio_util::task::TaskTracker;
 use super::hls::StartAt;
 use super::{choice::first_of, client::Client, error::FetchError, fetch::Fetch};
 
-/// Answers each path of the table, and closes the connection then. `HERE` stands for the server itself. A path that is there twice is
-/// answered otherwise from the second time on.
+/// Starts a server that sends the listed response for each path and closes the connection. `HERE` is replaced by the
+/// server's address. If a path is listed twice, the second response is used from the second request on.
 async fn server(answers: &'static [(&'static str, &'static [u8])]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let here = listener.local_addr().unwrap();
@@ -88,12 +88,12 @@ async fn chunks_are_undone_and_pieces_follow_each_other() {
     }
     let again = Fetch::open(&client, &tasks, &format!("http://{here}/hls"), StartAt::Usual).await;
     assert!(
-        matches!(again, Err(FetchError::Playlist(why)) if why.contains("stands still")),
-        "its last pieces were heard"
+        matches!(again, Err(FetchError::Playlist(why)) if why.contains("stopped updating")),
+        "the last segments were already played"
     );
 }
 
-/// A station's server that is somebody else's tomorrow must not lead into the cluster's network.
+/// An upstream server may change hands, and must not be able to redirect a relay into the cluster's network.
 #[tokio::test]
 async fn each_step_is_checked_before_it_is_connected_to() {
     let inner = server(&[("/secret", b"HTTP/1.0 200 OK\r\nContent-Type: audio/mpeg\r\n\r\nx")]).await;
@@ -134,7 +134,9 @@ async fn the_first_url_that_brings_sound_is_taken() {
         .await
         .map(|(at, _)| at)
         .unwrap_err();
-    for part in ["404", "text/html", "to no stream"] {
+    for part in ["404", "text/html", "too many redirects"] {
         assert!(why.contains(part), "{why}");
     }
 }
+
+//~ answers>responses answer>response heard#0>read_all heard#1>bytes anywhere>unrestricted_client in_pieces#0>is_segmented a_stream_is_found_behind_playlists_and_redirects_and_its_titles_are_taken_out>follows_playlists_and_redirects_and_extracts_titles chunks_are_undone_and_pieces_follow_each_other>decodes_chunks_and_concatenates_segments each_step_is_checked_before_it_is_connected_to>redirect_target_is_checked_before_connecting the_first_url_that_brings_sound_is_taken>first_url_with_audio_is_chosen

@@ -1,4 +1,4 @@
-//! One connection of a relay: its stream into the mount's log, for as long as there is no better one.
+//! Copies one upstream connection into the mount's log, and watches for a reason to switch to another.
 
 use std::time::Duration;
 
@@ -19,18 +19,19 @@ use super::{
     pull::{After, Found, Puller, WELL, relay_of},
 };
 
-/// Pieces of HLS may be late, and pages of FLAC are long where it is silent: nothing comes for so long then.
+/// The minimum idle time before an HLS stream counts as stalled, because segments can be late.
 const STALLED_IN_PIECES: Duration = Duration::from_secs(3);
+/// The same for FLAC, whose pages are long during silence.
 const STALLED_FLAC: Duration = Duration::from_secs(35);
-/// How far what comes in pieces may be ahead of time: a listener's burst.
+/// How far HLS audio may run ahead of real time. It equals a listener's burst.
 const PIECES_AHEAD: Duration = Duration::from_secs(5);
-/// An on-demand relay that nobody listens to is kept for so long: players connect twice, and listeners change their minds.
+/// An on-demand relay runs this long without listeners, because players often connect twice and listeners come back.
 const UNHEARD_MAX: Duration = Duration::from_secs(15);
-/// How often it is looked whether all is as it should be.
+/// How often the connection is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 impl Puller<'_> {
-    /// Puts a stream into the mount's log for as long as it comes, and no better one does.
+    /// Copies a stream into the mount's log until it ends or a better one is found.
     pub(super) async fn carry(&mut self, (at, fetch): Found) -> After {
         let Fetch { station, mut bytes, titles, told, copying: _copying } = fetch;
         let ctx = self.ctx().clone();
@@ -48,7 +49,7 @@ impl Puller<'_> {
             false => match seize(self.claims, &self.live, (&origin, &seat), Urgency::Usual).await {
                 Ok((handle, held)) => {
                     self.claimed = Some(held.epoch);
-                    tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "fetched from another station");
+                    tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "relay connected");
                     Some((handle, held))
                 }
                 Err(Refuse::MountInUse) => return After::Over,
@@ -78,7 +79,7 @@ impl Puller<'_> {
         match after {
             Ok(after) => after,
             Err(ended) => {
-                tracing::info!(mount = %self.name, epoch = pump.epoch(), url = station.url, "no more comes: {ended}");
+                tracing::info!(mount = %self.name, epoch = pump.epoch(), url = station.url, "relay disconnected: {ended}");
                 if matches!(ended, Ended::Overtaken | Ended::Deleted) {
                     self.claimed = None;
                 }
@@ -88,7 +89,8 @@ impl Puller<'_> {
         }
     }
 
-    /// Looks after the stream that comes from a URL: returns when there is a better one, or it is not wanted any more.
+    /// Monitors the stream from the URL at index `at`. Returns when a better stream is found or the relay is no longer
+    /// needed.
     async fn look(&self, at: usize, station: &Station) -> After {
         let (mut heard, mut back) = (Instant::now(), self.back.clone());
         let mut return_at = Instant::now() + back.step();
@@ -101,11 +103,11 @@ impl Puller<'_> {
             if !self.relay.on_demand || self.is_heard() {
                 heard = Instant::now();
             } else if heard.elapsed() >= UNHEARD_MAX {
-                tracing::info!(mount = %self.name, "nobody listens: it is fetched no more");
+                tracing::info!(mount = %self.name, "stopping the on-demand relay: no listeners");
                 return After::Over;
             }
             if !self.claims.are_possible() {
-                // What is there could not be replaced.
+                // Another connection could not claim the mount now, so keep this one.
                 continue;
             }
             if self.is_stalled(station) {
@@ -116,7 +118,7 @@ impl Puller<'_> {
                     return After::Next(found);
                 }
             } else if at > 0 && Instant::now() >= return_at {
-                // Who listens would have to go where the other one is another codec.
+                // Switching to another codec would disconnect listeners, so that happens only if there are none.
                 if let Ok(found) = self.find((0..at).collect()).await
                     && (Container::same_stream(&found.1.station.content_type, &station.content_type)
                         || !self.is_heard())
@@ -128,7 +130,7 @@ impl Puller<'_> {
         }
     }
 
-    /// Whether nothing comes for longer than a stream of this kind is silent.
+    /// Whether the stream has been idle for longer than is normal for its kind.
     fn is_stalled(&self, station: &Station) -> bool {
         let idle = self
             .live
@@ -142,7 +144,7 @@ impl Puller<'_> {
     }
 }
 
-/// What the claim says of the station.
+/// Describes the upstream station for the mount's claim.
 fn origin_of(ctx: &Context, station: &Station) -> Origin {
     Origin {
         node: ctx.raft.node_id(),
@@ -155,3 +157,5 @@ fn origin_of(ctx: &Context, station: &Station) -> Origin {
         ..Origin::default()
     }
 }
+
+//~ STALLED_IN_PIECES>HLS_STALL_TIMEOUT STALLED_FLAC>FLAC_STALL_TIMEOUT PIECES_AHEAD>HLS_LEAD_MAX UNHEARD_MAX>NO_LISTENER_TIMEOUT LOOK_EVERY>POLL_INTERVAL carry>copy_stream look>monitor heard>last_listener back#0>failback return_at>failback_at may_go_on>should_retry

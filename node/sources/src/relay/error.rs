@@ -1,44 +1,44 @@
-//! Why nothing could be fetched from a URL.
+//! The errors of fetching a relay's URL.
 
 use autoradio_stream::origin::BodyError;
 
-/// Why nothing could be fetched from a URL.
+/// Why a URL delivered no stream.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
-    /// It leads where relays may not go.
+    /// The URL leads to an address that relays may not use.
     #[error("{0}")]
     Forbidden(String),
-    /// No URL of HTTP's.
-    #[error("it is no URL of a stream: {0}")]
+    /// The URL is malformed, or is not HTTP or HTTPS.
+    #[error("invalid stream URL: {0}")]
     Url(String),
-    /// No address.
-    #[error("{host} has no address: {why}")]
+    /// The DNS lookup failed.
+    #[error("cannot resolve {host}: {why}")]
     Address { host: String, why: String },
-    /// No connection.
-    #[error("{host} cannot be reached: {why}")]
+    /// No address accepted the connection.
+    #[error("cannot connect to {host}: {why}")]
     Connection { host: String, why: String },
-    /// No trust.
-    #[error("no TLS with {host}: {why}")]
+    /// The TLS setup or handshake failed.
+    #[error("TLS with {host} failed: {why}")]
     Tls { host: String, why: String },
-    /// It took too long.
-    #[error("{what} took too long")]
+    /// A step timed out.
+    #[error("timed out waiting for {what}")]
     Slow { what: &'static str },
-    /// What answers speaks no HTTP.
-    #[error("what answers there is no server of HTTP or SHOUTcast")]
+    /// The response could not be parsed.
+    #[error("the server sent no valid HTTP or SHOUTcast response")]
     NoHttp,
-    /// It has no stream there now.
-    #[error("the server answers {0}")]
+    /// The server returned an error status.
+    #[error("the server returned HTTP {0}")]
     Status(u16),
-    /// It goes in circles.
-    #[error("it leads from one URL to the next and to no stream")]
+    /// The limit on redirects or nested playlists was reached.
+    #[error("too many redirects or nested playlists")]
     Circle,
-    /// A page, a picture.
-    #[error("there is no stream but {0}")]
+    /// The response is not audio, but for example a web page.
+    #[error("expected audio but got {0}")]
     NoSound(String),
-    /// Nothing in it can be played.
+    /// The playlist has nothing playable.
     #[error("{0}")]
     Playlist(String),
-    /// It broke off.
+    /// Reading or writing failed.
     #[error(transparent)]
     Body(#[from] BodyError),
 }
@@ -48,3 +48,5 @@ impl From<std::io::Error> for FetchError {
         Self::Body(error.into())
     }
 }
+
+//~ Slow>TimedOut Circle>RedirectLoop NoHttp>InvalidResponse NoSound>NotAudio Address>Resolve

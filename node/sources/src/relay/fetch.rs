@@ -1,4 +1,4 @@
-//! From a URL to the bytes of a stream.
+//! Follows a URL through playlists to a stream, and delivers the stream's audio and titles.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -24,36 +24,37 @@ use super::{
 };
 use crate::relay::rules::{Listed, is_playlist};
 
-/// URLs that are asked for one stream: a playlist, one in it, and some that do not answer.
+/// The maximum number of URLs requested for one stream, including nested playlists and entries that fail.
 const STEPS_MAX: usize = 10;
-/// From the first question to the first sound.
+/// The timeout from the first request to the first audio.
 const OPEN_LIMIT: Duration = Duration::from_secs(10);
-/// How long the first sound may take once the server has answered.
+/// The timeout from the response head to the first audio.
 const SOUND_LIMIT: Duration = Duration::from_secs(5);
-/// Bytes on their way to the mount's log: what one read brings, and room for the next.
+/// The size of the pipe to the mount's log, which holds two reads.
 const PIPE_BYTES: usize = 64 * 1024;
-/// The same of what comes in pieces, which goes on its way evenly: a tenth of a second.
+/// The pipe's size for HLS, whose audio is paced: about a tenth of a second.
 const PIECES_PIPE_BYTES: usize = 2 * 1024;
-/// Titles on their way.
+/// The capacity of the title queue.
 const TITLES_MAX: usize = 16;
 
-/// Who sends, and what.
+/// Describes an upstream server and its stream.
 pub(super) struct Station {
-    /// Where the stream was found, without what may be secret.
+    /// The stream's final URL, with possible secrets removed.
     pub(super) url: String,
     /// The server's address.
     pub(super) address: String,
     pub(super) content_type: String,
-    /// What it says of itself.
+    /// The station's metadata from its ICY headers.
     pub(super) ice: BTreeMap<String, String>,
-    /// Whether its sound comes in pieces of several seconds.
+    /// Whether the stream is HLS, which arrives in segments of several seconds.
     pub(super) in_pieces: bool,
 }
 
 impl Station {
     fn of(answer: &Answer, in_pieces: bool) -> Self {
         let content_type = match answer.head.content_type() {
-            // What really comes is seen: most pieces are of AAC, and Icecast takes for MP3 what does not say.
+            // These are only defaults; the parser detects the real format. Most HLS segments are AAC, and Icecast
+            // assumes MP3 if no type is given.
             _ if in_pieces => "audio/aac".into(),
             unsaid if unsaid.is_empty() => "audio/mpeg".into(),
             said => said,
@@ -63,14 +64,14 @@ impl Station {
     }
 }
 
-/// A stream that comes.
+/// An open upstream stream.
 pub(super) struct Fetch {
     pub(super) station: Station,
     pub(super) bytes: DuplexStream,
     pub(super) titles: mpsc::Receiver<Title>,
-    /// For titles from outside, as any source has them.
+    /// Accepts title updates from outside the stream, as for any other source.
     pub(super) told: mpsc::Sender<Title>,
-    /// Hands on what comes for as long as this lives.
+    /// The task that fills `bytes`. Dropping it closes the connection.
     pub(super) copying: AbortOnDropHandle<()>,
 }
 
@@ -80,7 +81,7 @@ enum Step {
 }
 
 impl Fetch {
-    /// Follows a URL until sound comes.
+    /// Follows redirects and playlists from `url` until audio arrives.
     pub(super) async fn open(
         client: &Client,
         tasks: &TaskTracker,
@@ -100,7 +101,7 @@ impl Fetch {
             }
             Err(why)
         };
-        timeout(OPEN_LIMIT, follow).await.map_err(|_| FetchError::Slow { what: "finding the stream" })?
+        timeout(OPEN_LIMIT, follow).await.map_err(|_| FetchError::Slow { what: "the stream to start" })?
     }
 
     fn new<F>(tasks: &TaskTracker, station: Station, copy: impl FnOnce(Outlet) -> F) -> Self
@@ -133,27 +134,27 @@ async fn step(client: &Client, tasks: &TaskTracker, url: &Url, start: StartAt) -
         return Err(FetchError::NoSound(content_type));
     }
     let first =
-        timeout(SOUND_LIMIT, answer.next()).await.map_err(|_| FetchError::Slow { what: "the first sound" })??;
-    let first = first.ok_or_else(|| FetchError::NoSound("an answer without sound".into()))?;
+        timeout(SOUND_LIMIT, answer.next()).await.map_err(|_| FetchError::Slow { what: "the first audio" })??;
+    let first = first.ok_or_else(|| FetchError::NoSound("an empty response".into()))?;
     let icy = answer.head.metaint_bytes().map(IcyExtractor::new);
     let station = Station::of(&answer, false);
     Ok(Step::Stream(Fetch::new(tasks, station, |outlet| copy(answer, first, icy, outlet))))
 }
 
-/// Where the sound and its titles go.
+/// The sending side of a [`Fetch`].
 pub(super) struct Outlet {
     pipe: DuplexStream,
     told: mpsc::Sender<Title>,
 }
 
 impl Outlet {
-    /// Hands on sound, as fast as it is taken; false once nobody takes it any more.
+    /// Writes audio, waiting while the pipe is full. Returns false once the reader is gone.
     pub(super) async fn sound(&mut self, bytes: &Bytes) -> bool {
         self.pipe.write_all(bytes).await.is_ok()
     }
 }
 
-/// Hands on what a server sends, without the titles that are in it, until it ends.
+/// Copies a response body to `outlet` until it ends, and separates the ICY titles from the audio.
 async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, mut outlet: Outlet) {
     let mut next = Ok(Some(first));
     let mut title = None;
@@ -162,7 +163,7 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
             Ok(Some(bytes)) => bytes,
             Ok(None) => return,
             Err(error) => {
-                return tracing::debug!(url = redact::bare_url(answer.url.as_str()), %error, "the other station's stream ended");
+                return tracing::debug!(url = redact::bare_url(answer.url.as_str()), %error, "the upstream stream ended");
             }
         };
         let parts = icy.as_mut().map_or_else(|| vec![Part::Sound(bytes.clone())], |icy| icy.push(&bytes));
@@ -177,7 +178,7 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
                     let said = title_of(&block, None).filter(|said| title.as_ref() != Some(said));
                     if let Some(said) = said {
                         title = Some(said.clone());
-                        // One that finds no room is followed by others.
+                        // If the queue is full, this title is dropped. Later titles replace it anyway.
                         let _sent = outlet.told.try_send(said);
                     }
                 }
@@ -186,3 +187,5 @@ async fn copy(mut answer: Answer, first: Bytes, mut icy: Option<IcyExtractor>, m
         next = answer.next().await;
     }
 }
+
+//~ OPEN_LIMIT>OPEN_TIMEOUT SOUND_LIMIT>FIRST_AUDIO_TIMEOUT PIECES_PIPE_BYTES>HLS_PIPE_BYTES in_pieces>is_segmented told>title_sender copying>copy_task answer>response unsaid>missing said#0>declared said#2>new_title said#5>new_title may_be_sound>may_be_audio sound#0>write_audio Outlet>FetchSink outlet>sink

@@ -1,4 +1,4 @@
-//! A stream that comes in pieces: the list of them is read again and again.
+//! Relays an HLS stream by polling its playlist and fetching each new segment.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use super::{
 };
 use crate::relay::rules::{Listed, MediaPlaylist};
 
-/// Lists without a new piece, or that could not be read, until the stream is taken for ended: each is waited for as long as half a
-/// piece plays.
+/// The stream counts as ended after this many polls that fail or bring no new segment. Polls are half a target duration
+/// apart.
 const LISTS_MAX: usize = 6;
 
 /// The segment at which a stream is joined.
@@ -25,25 +25,25 @@ pub(super) enum StartAt {
     Usual,
     /// Further back, because the stream was playing a moment ago and continues where the log ends.
     Overlap,
-    /// At one that has appeared since the playlist was last read, because a fallback is playing.
+    /// At a segment that has appeared since the playlist was last read, because a fallback is playing.
     NewSegment,
 }
 
-/// A stream in pieces.
+/// An open HLS stream.
 pub(super) struct Hls {
     client: Client,
     url: Url,
     list: MediaPlaylist,
-    /// When the list was read.
+    /// When the playlist was last read.
     read: Instant,
-    /// The number of the piece that was asked for last.
+    /// The sequence number of the last requested segment.
     at: u64,
-    /// That piece.
+    /// The response for that segment.
     piece: Answer,
 }
 
 impl Hls {
-    /// The stream whose pieces this list names; the first one is there then.
+    /// Opens the stream that `list` describes, and requests its first segment.
     pub(super) async fn open(
         client: Client,
         url: Url,
@@ -53,15 +53,15 @@ impl Hls {
         let read = Instant::now();
         if list.is_ended {
             return Err(FetchError::Playlist(
-                "the playlist has ended: it is a recording, or its station is off the air".into(),
+                "the playlist has ended: it is a recording, or the station is off the air".into(),
             ));
         }
         if client.still.has(&url, &list) {
-            return Err(FetchError::Playlist("the playlist stands still: its station is off the air".into()));
+            return Err(FetchError::Playlist("the playlist has stopped updating: the station is off the air".into()));
         }
         let usual = list
             .first(start == StartAt::Overlap)
-            .ok_or_else(|| FetchError::Playlist("the playlist names no sound yet".into()))?;
+            .ok_or_else(|| FetchError::Playlist("the playlist has no segments yet".into()))?;
         let first = match start {
             StartAt::NewSegment => client.still.first_new(&url, &list, usual).ok_or_else(|| {
                 client.still.note(&url, &list);
@@ -73,12 +73,12 @@ impl Hls {
         Ok(Self { client, url, list, read, at, piece })
     }
 
-    /// Hands on the sound of all pieces, until no more come.
+    /// Writes the audio of each segment to `sink` until the stream ends.
     pub(super) async fn run(mut self, mut outlet: Outlet) {
         let mut reader = SegmentReader::default();
         loop {
             reader.begin();
-            // A piece that breaks off is as long as it is: there is no time to ask for it again.
+            // A truncated segment is used as it is, because there is no time to fetch it again.
             while let Ok(Some(bytes)) = self.piece.next().await {
                 if !outlet.sound(&reader.push(&bytes)).await {
                     return;
@@ -86,12 +86,17 @@ impl Hls {
             }
             match self.next().await {
                 Some(piece) => self.piece = piece,
-                None => return tracing::debug!(url = redact::bare_url(self.url.as_str()), "no more pieces come"),
+                None => {
+                    return tracing::debug!(
+                        url = redact::bare_url(self.url.as_str()),
+                        "the HLS stream has no more segments"
+                    );
+                }
             }
         }
     }
 
-    /// The next piece that can be had.
+    /// Fetches the next available segment. `None` if the stream has ended.
     async fn next(&mut self) -> Option<Answer> {
         let mut lists = 0;
         loop {
@@ -100,12 +105,12 @@ impl Hls {
                 match fetch(&self.client, &piece.url, Duration::from_secs(self.list.target_s)).await {
                     Ok(answer) => return Some(answer),
                     Err(error) => {
-                        tracing::debug!(url = redact::bare_url(piece.url.as_str()), %error, "a piece is passed over")
+                        tracing::debug!(url = redact::bare_url(piece.url.as_str()), %error, "skipping an HLS segment")
                     }
                 }
             }
             if lists > 0 {
-                // Whoever looks for the stream meanwhile does not begin with what was heard.
+                // Record the stall, so that a new connection does not replay these segments.
                 self.client.still.note(&self.url, &self.list);
             }
             if self.list.is_ended || lists == LISTS_MAX {
@@ -116,14 +121,14 @@ impl Hls {
             match look(&self.client, &self.url).await {
                 Ok(list) => self.list = list,
                 Err(error) => {
-                    tracing::debug!(url = redact::bare_url(self.url.as_str()), %error, "the list of pieces cannot be read")
+                    tracing::debug!(url = redact::bare_url(self.url.as_str()), %error, "cannot reload the HLS playlist")
                 }
             }
         }
     }
 }
 
-/// A piece, asked for again where it is refused: many a server has the list before it has the newest piece.
+/// Requests a segment, and retries once after an error status. Many servers list a segment before they can serve it.
 async fn fetch(client: &Client, url: &Url, target: Duration) -> Result<Answer, FetchError> {
     match client.get(url).await {
         Err(FetchError::Status(_)) => {
@@ -134,10 +139,11 @@ async fn fetch(client: &Client, url: &Url, target: Duration) -> Result<Answer, F
     }
 }
 
-/// Reads the list anew.
 async fn look(client: &Client, url: &Url) -> Result<MediaPlaylist, FetchError> {
     match client.get(url).await?.playlist().await? {
         Listed::Media(list) => Ok(list),
-        Listed::Urls(_) => Err(FetchError::Playlist("it lists no pieces any more".into())),
+        Listed::Urls(_) => Err(FetchError::Playlist("the playlist no longer lists segments".into())),
     }
 }
+
+//~ LISTS_MAX>EMPTY_POLLS_MAX lists>polls piece>segment look>reload_playlist asked>result outlet>sink

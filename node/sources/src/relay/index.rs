@@ -80,3 +80,5 @@ mod tests {
         assert!(relays.is_empty());
     }
 }
+
+//~ heard_here>local_listeners heard#0>report heard#2>with_listeners

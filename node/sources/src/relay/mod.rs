@@ -1,8 +1,11 @@
-//! Mounts that are fetched from another station: by one node, from the first of their URLs that can be had.
+//! Relays: mounts that one node fetches from another station, using the first URL that works.
 //!
-//! From the bottom: `client` (one answer of a server that may be asked), `still` (what it was told in vain), `hls` (a stream that comes in
-//! pieces), `fetch` (from a URL to bytes of sound), `choice` (of several URLs), `pull` (into the mount's log, with `carry` and `overtake`),
-//! `keep` (whose turn it is).
+//! From the top down:
+//! - `reconciler` decides which node fetches a mount.
+//! - `pull`, `connection` and `takeover` write the stream to the mount's log.
+//! - `choice` picks one of the URLs, and `fetch` follows it to the audio.
+//! - `hls` and `stalled_playlists` handle HLS streams.
+//! - `client` makes the HTTP requests.
 
 mod choice;
 mod client;
@@ -22,8 +25,8 @@ mod takeover;
 pub use self::client::Client;
 use autoradio_stream::origin::Claims;
 
-/// Sees to the mounts that are fetched from elsewhere, until the node stops.
+/// Starts the relay reconciler. It runs until the node stops.
 pub(crate) fn start(claims: Claims) {
     let lasting = claims.context().lasting.clone();
-    lasting.keep("the keeper of relays", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
+    lasting.keep("relay reconciler", claims, |claims, stop| Box::pin(reconciler::reconcile(claims, stop)));
 }

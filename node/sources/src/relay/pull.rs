@@ -1,4 +1,4 @@
-//! Fetches a mount from elsewhere into its log, until another does or nobody wants it.
+//! Runs one relay on this node: connects, retries and fails over between its URLs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,34 +15,35 @@ use tokio_util::sync::CancellationToken;
 use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt};
 use crate::relay::rules::{check_place, is_heard_elsewhere};
 
-/// The first wait before the URLs are tried again, and the longest.
+/// The first and the longest delay before the URLs are retried.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
-/// A stream that came for so long was well: what ended it is tried again at once.
+/// A connection that lasted this long was healthy, and is retried immediately when it ends.
 pub(super) const WELL: Duration = Duration::from_secs(20);
-/// How long it takes to go back to a URL that comes before the one in use, at first and at most.
+/// The first and the longest delay before trying to fail back to a URL that is listed earlier.
 const RETURN: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(300));
-/// Where nothing comes for so long, another connection is tried beside the one that is there; twice as long each time that it brings
-/// nothing either.
+/// The first and the longest idle time after which a second connection is tried in parallel. The time doubles whenever
+/// the new connection stalls too.
 const STALLED: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(30));
-/// What was heard so lately may still be sent.
+/// If the mount had audio this recently, the upstream playlist may still list it, so the relay can resume without a
+/// gap.
 const RECENT: Duration = Duration::from_secs(30);
-/// A node that was asked for nothing waits so long until it asks again.
+/// A relay that ends within this time waits about as long before it can start again.
 const REFUSED: Duration = Duration::from_secs(1);
 
-/// Which URL, and what comes from there.
+/// The index of a URL, and its open stream.
 pub(super) type Found = (usize, Fetch);
 
-/// What comes after a connection.
+/// What to do after a connection ends.
 pub(super) enum After {
-    /// The URLs are tried anew.
+    /// Try the URLs again.
     Again,
-    /// This one is there already.
+    /// Switch to this stream, which is already open.
     Next(Found),
-    /// Nothing: another sends, nobody listens, or the mount is another now.
+    /// Stop: another source has the mount, no listener is left, or the mount was changed.
     Over,
 }
 
-/// A mount that is fetched here.
+/// The state of a relay that runs on this node.
 pub(super) struct Puller<'a> {
     pub(super) claims: &'a Claims,
     pub(super) name: &'a MountName,
@@ -50,15 +51,15 @@ pub(super) struct Puller<'a> {
     pub(super) relay: Relay,
     pub(super) client: Client,
     pub(super) stop: CancellationToken,
-    /// The epoch that is held.
+    /// The epoch of this node's claim, if it holds one.
     pub(super) claimed: Option<u64>,
-    /// The URL that broke off soon after it began: the others are tried first.
+    /// The index of a URL that failed soon after connecting. It is tried last.
     pub(super) shunned: Option<usize>,
     pub(super) stalled: Duration,
     pub(super) back: Backoff,
 }
 
-/// Fetches the mount until another does, or nobody wants it.
+/// Relays the mount until another source takes over or the relay is no longer needed.
 pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationToken) {
     let ctx = claims.context();
     let catalog = ctx.raft.catalog();
@@ -78,7 +79,7 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
         back: Backoff::new(RETURN.0, RETURN.1),
     };
     let began = Instant::now();
-    // What is sent under the claim ends by itself, and gives its place back.
+    // `run` is not cancelled from here. It watches `stop` itself, and releases its source slot.
     if let Some(Some((claimed, found))) = stop.run_until_cancelled(puller.begin(&catalog)).await {
         puller.claimed = claimed;
         puller.run(found).await;
@@ -86,7 +87,7 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     if let Some(epoch) = puller.claimed {
         release(ctx, name.clone(), epoch);
     }
-    // Whatever ended it so soon would end it again.
+    // An immediate restart would probably fail in the same way.
     if began.elapsed() < REFUSED {
         let _stopped = stop.run_until_cancelled(sleep(jittered(REFUSED))).await;
     }
@@ -125,7 +126,7 @@ impl Puller<'_> {
                         tracing::warn!(mount = %self.name, "all relay URLs failed; retrying: {why}");
                         told = why;
                     }
-                    // What stands in for a source may be heard meanwhile.
+                    // Release the mount, so that its fallback can play meanwhile.
                     if let Some(epoch) = self.claimed.take() {
                         release(self.ctx(), self.name.clone(), epoch);
                     }
@@ -137,7 +138,7 @@ impl Puller<'_> {
             }
             match after {
                 After::Next(found) => {
-                    // What brings nothing either, or breaks off again, is left alone for longer each time.
+                    // Back off further each time a connection stalls or fails early.
                     let was_well = began.elapsed() >= WELL;
                     self.stalled = if was_well { STALLED.0 } else { (self.stalled * 2).min(STALLED.1) };
                     self.back.step();
@@ -157,7 +158,7 @@ impl Puller<'_> {
         }
     }
 
-    /// Whether the mount is still to be fetched by this node.
+    /// Whether this node should still relay the mount.
     fn is_wanted(&self) -> bool {
         let (ctx, catalog) = (self.ctx(), self.ctx().raft.catalog());
         let claim = catalog.origins.get(self.name);
@@ -172,12 +173,12 @@ impl Puller<'_> {
         self.ctx().raft.catalog().origins.get(self.name).is_some_and(|claim| claim.origin.is_fallback())
     }
 
-    /// Whether somebody listens to the mount, or waits for it.
+    /// Whether the mount has a listener on any node, including one that is waiting for audio.
     pub(super) fn is_heard(&self) -> bool {
         self.ctx().on_air.is_heard(self.name) || is_heard_elsewhere(&self.ctx().view.now(), self.name)
     }
 
-    /// The numbers of the URLs, as they are to be tried.
+    /// The indexes of the URLs, in the order in which to try them.
     pub(super) fn in_order(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.relay.urls.len()).collect();
         order.sort_by_key(|at| Some(*at) == self.shunned);
@@ -194,3 +195,5 @@ impl Puller<'_> {
         first_of(&self.client, &self.ctx().tasks, urls.collect::<Vec<_>>(), start).await
     }
 }
+
+//~ AGAIN>RETRY_BACKOFF WELL>HEALTHY_AFTER RETURN>FAILBACK_BACKOFF STALLED>STALL_TIMEOUT REFUSED>RESTART_DELAY Found>OpenStream After>NextStep Again>Retry Next>Switch Over>Stop shunned>failed_url stalled>stall_timeout back>failback may>address_filter again>retry told>last_logged was_well>was_healthy is_heard#1>has_listeners is_covered>is_fallback_playing in_order>url_order

@@ -1,4 +1,4 @@
-//! Looks for mounts that are fetched from elsewhere, and that nobody fetches: when it is this node's turn, it does.
+//! Starts each relay that no node is running, when it is this node's turn.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,30 +18,30 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{index::Relays, pull::pull};
 use crate::relay::rules::{APART, is_heard_elsewhere, turn};
 
-/// How often it is looked.
+/// How often the relays are checked.
 const EVERY: Duration = Duration::from_millis(100);
-/// After so many looks it is seen who listens at the other nodes: they say it once a second.
+/// Listeners on other nodes are checked once in this many ticks. Nodes report them only once a second.
 const ELSEWHERE_TICKS: u32 = 5;
-/// When nothing came for so long from the node that fetches a mount, and for half as long as the last frame plays, it is asked whether
-/// it lives: streams come several times a second, but for Ogg's pages.
+/// The relaying node is probed when no frame has arrived for this long plus half the last frame's duration. Frames
+/// normally arrive several times a second, but Ogg pages can be longer.
 const SILENT: Duration = Duration::from_millis(750);
 
-/// A mount that this node fetches.
+/// A relay that runs on this node.
 struct Pulled {
     relay: Relay,
     task: JoinHandle<()>,
     _stop: DropGuard,
 }
 
-/// Who fetches a mount, or sends to it.
+/// The state of the node that relays a mount or receives its source.
 enum Holder {
     Nobody,
-    /// The node that did, and may be dead.
+    /// The node holds the claim but may be dead.
     Silent(NodeId),
     Living,
 }
 
-/// Keeps looking until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let ctx = claims.context();
     let mut catalogs = ctx.raft.watch_catalog();
@@ -77,7 +77,7 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
             let vacant = now.saturating_sub(*vacant_since.entry(name.clone()).or_insert(now));
             let turn = match relay.on_demand {
                 false => turn(&view, name, gone),
-                // Who has a listener that waits need not be told of him first.
+                // A node with a waiting listener starts at once, before the other nodes learn of that listener.
                 true if ctx.on_air.is_heard(name) => Some(0),
                 true if look_elsewhere && is_heard_elsewhere(&view, name) => turn(&view, name, gone),
                 true => None,
@@ -96,20 +96,20 @@ fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationTok
 }
 
 fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {
-    // A node that stands in for a silent station goes on fetching it, to hear when it is back.
+    // A node that plays a fallback for dead air keeps fetching the station, to detect when the audio returns.
     let fetches = |origin: &Origin| !origin.is_fallback() || (origin.source == DEAD_AIR && origin.node != view.me);
     let Some(claim) = catalog.origins.get(name).filter(|claim| fetches(&claim.origin)) else {
         return Holder::Nobody;
     };
     let (node, live) = (claim.origin.node, ctx.on_air.get(name));
     if node == view.me {
-        // A claim without a source was left behind, by a former life of this node or by nothing.
+        // A claim without a source is stale, for example from before this node restarted.
         let has_source = live.is_some_and(|live| live.source().is_some());
         return if has_source { Holder::Living } else { Holder::Nobody };
     }
-    // An encoder's node is waited for longer: the encoder comes back, to another one.
+    // An encoder's node gets more time, because the encoder will reconnect to another node.
     let is_silent = || live.is_some_and(|live| is_silent(&live));
-    // One that this node does not hear may be heard by the others, whose frames it has.
+    // A node that is unreachable from here may still reach the others, which forward its frames.
     let may_be_dead = match is_alive(view, node) {
         true => claim.origin.is_relay() && is_silent(),
         false => !is_heard(view, name, claim.epoch),
@@ -122,3 +122,5 @@ fn is_silent(live: &LiveMount) -> bool {
     let last_us = live.with_log(|log| log.frames().next_back().map_or(0, |frame| frame.duration_us));
     beyond >= Duration::from_micros(last_us.into()) / 2
 }
+
+//~ EVERY>POLL_INTERVAL ELSEWHERE_TICKS>REMOTE_LISTENER_TICKS SILENT>IDLE_TIMEOUT Pulled>RelayTask pulled>running Nobody>Vacant Silent>Suspect Living>Alive look_elsewhere>check_remote is_silent>is_idle

@@ -1,4 +1,4 @@
-//! Mounts that are fetched from another station: who fetches, from where it may be, and what its server says.
+//! The pure rules of relays: which node fetches a mount, which addresses are allowed, and how playlists are parsed.
 
 mod address;
 mod hls;
@@ -18,11 +18,14 @@ pub use address::{check_place, check_relay};
 pub use hls::{MediaPlaylist, Segment};
 pub use playlist::{Listed, is_playlist, read_playlist};
 
-/// The second node waits so much longer than the first, the third twice as much: as long as another station may take to answer.
+/// Each node waits this much longer than the one ranked before it. An upstream server may take that long to respond.
 pub const APART: Duration = Duration::from_millis(1_500);
 
-/// This node's turn to fetch a mount, where `gone` does not do so any more: 0 for the first. Fit nodes come first, then those that
-/// have the mount's log: they hear at once that nothing comes, and know where to go on. `None` where this node is no member.
+/// This node's rank for relaying a mount, starting at 0 and ignoring the node `gone`. `None` if this node is not a
+/// member.
+///
+/// Healthy nodes rank first. Among them, nodes with the mount's log rank first, because they notice a stall immediately
+/// and know where to resume.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Option<u32> {
     let seed = hash(mount.as_str());
@@ -31,7 +34,7 @@ pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Opti
     task_assignment::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
 }
 
-/// Whether somebody listens to the mount at another node that lives.
+/// Whether the mount has a listener on another live node.
 #[must_use]
 pub fn is_heard_elsewhere(view: &ClusterView, mount: &MountName) -> bool {
     let elsewhere = view.loads.iter().filter(|(node, _)| **node != view.me && is_alive(view, **node));
@@ -53,7 +56,7 @@ mod tests {
         turns.sort_unstable();
         assert_eq!(turns, [1, 2, 3]);
         it.load(4).ready = false;
-        assert_eq!(turn(&it, 4, Some(2)), Some(3), "it is not fit");
+        assert_eq!(turn(&it, 4, Some(2)), Some(3), "an unhealthy node ranks last");
         assert_eq!(turn(&it, 9, None), None);
     }
 
@@ -63,10 +66,12 @@ mod tests {
         it.on_air("/a", 2, 7, 10, &[1, 2]);
         assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
         it.log("/a", 1, 7, 10).listeners = 1;
-        assert!(!is_heard_elsewhere(&it.view(), &name("/a")), "this node knows itself");
+        assert!(!is_heard_elsewhere(&it.view(), &name("/a")), "this node's own listeners do not count");
         it.log("/a", 2, 7, 10).listeners = 1;
         assert!(is_heard_elsewhere(&it.view(), &name("/a")));
         it.heard(2).age_ms = 60_000;
         assert!(!is_heard_elsewhere(&it.view(), &name("/a")));
     }
 }
+
+//~ APART>TURN_DELAY is_heard_elsewhere>has_remote_listeners heard>report who_has_the_log_is_first_and_who_is_gone_does_not_count>node_with_the_log_ranks_first_and_gone_node_is_ignored

@@ -1,4 +1,4 @@
-//! Lists of pieces that stand still: their station is off the air, and nobody has said so in them.
+//! Remembers HLS playlists that stopped updating without an end tag, because their station went off the air.
 
 use std::{
     collections::VecDeque,
@@ -10,31 +10,33 @@ use url::Url;
 
 use crate::relay::rules::{MediaPlaylist, Segment};
 
-/// More than a relay has URLs.
+/// Larger than the number of URLs that a relay can have.
 const LISTS_MAX: usize = 32;
-const UNPOISONED: &str = "nothing panics while it holds the lists";
+const UNPOISONED: &str = "the playlist lock is never poisoned";
 
-/// Where a list was, without what differs from one time to the next, and its last piece: some count from nothing in each list.
+/// A playlist's URL without its query, and its last segment's number and URL. The URL is needed because some servers
+/// number every playlist from zero.
 type Still = (String, (u64, String));
 
-/// Lists whose last piece was heard, and after which none came. Clones are one.
+/// The playlists that got no new segment after their last one was played. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StillLists(Arc<Mutex<VecDeque<Still>>>);
 
 impl StillLists {
-    /// Notes that no more came after this list.
+    /// Records that no segment followed this version of the playlist.
     pub(super) fn note(&self, url: &Url, list: &MediaPlaylist) {
-        if let Some(still) = still(url, list) {
-            add(&mut self.0.lock().expect(UNPOISONED), still);
+        if let Some(end) = still(url, list) {
+            add(&mut self.0.lock().expect(UNPOISONED), end);
         }
     }
 
-    /// Whether the list is still what it was then. To begin with it again would bring its last pieces again, each time.
+    /// Whether the playlist is unchanged since it was recorded. Opening it again would replay its last segments.
     pub(super) fn has(&self, url: &Url, list: &MediaPlaylist) -> bool {
-        still(url, list).is_some_and(|still| self.0.lock().expect(UNPOISONED).contains(&still))
+        still(url, list).is_some_and(|end| self.0.lock().expect(UNPOISONED).contains(&end))
     }
 
-    /// The first segment from `earliest` on that has appeared since the list was noted. `None` if it was never noted.
+    /// The first segment from `earliest` on that has appeared since the playlist was recorded. `None` if it was never
+    /// recorded.
     pub(super) fn first_new<'a>(
         &self,
         url: &Url,
@@ -49,9 +51,9 @@ impl StillLists {
     }
 }
 
-fn add(all: &mut VecDeque<Still>, still: Still) {
-    all.retain(|(of, _)| *of != still.0);
-    all.push_back(still);
+fn add(all: &mut VecDeque<Still>, end: Still) {
+    all.retain(|(of, _)| *of != end.0);
+    all.push_back(end);
     let excess = all.len().saturating_sub(LISTS_MAX);
     all.drain(..excess);
 }
@@ -95,9 +97,11 @@ mod tests {
         lists.note(&url("http://a.example/x.m3u8"), &list(8));
         assert!(
             has("http://a.example/x.m3u8", 8) && !has("http://a.example/x.m3u8", 9),
-            "the same number, another piece"
+            "a different segment with the same number"
         );
         (0..100).for_each(|at| lists.note(&url(&format!("http://a.example/{at}")), &list(7)));
         assert_eq!(lists.0.lock().unwrap().len(), LISTS_MAX);
     }
 }
+
+//~ Still>PlaylistEnd StillLists>StalledPlaylists still>playlist_end note>record has#0>is_stalled a_list_is_still_until_it_has_another_end>playlist_is_stalled_until_its_last_segment_changes

@@ -1,4 +1,4 @@
-//! Takes a relay from a node that may be dead, and begins where it ended.
+//! Takes over a relay from a node that may be dead, and resumes where that node stopped.
 
 use std::time::Duration;
 
@@ -9,13 +9,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::pull::{Found, Puller};
 
-/// A node that did not answer for so long is likely to be dead: another connection is made before it is sure. Beyond
-/// the time that one question to it takes.
+/// If the holder has not responded after this time plus a round trip, it is probably dead. The upstream connection is
+/// then opened before the takeover is confirmed.
 const UNANSWERED: Duration = Duration::from_millis(600);
 
 impl Puller<'_> {
-    /// What there is to begin with: the epoch that was taken from a dead node, if there was one, and a stream. `None` where the node
-    /// lives that fetches the mount. Other stations are not asked before it is likely that it does not.
+    /// Takes over the mount if necessary, and opens the first stream. Returns the epoch of the takeover, if any, and
+    /// the stream. Returns `None` if the current holder is alive. The upstream server is contacted only once the holder
+    /// is probably dead.
     pub(super) async fn begin(&self, catalog: &Catalog) -> Option<(Option<u64>, Result<Found, String>)> {
         let sure = CancellationToken::new();
         let overtaken = async {
@@ -30,7 +31,7 @@ impl Puller<'_> {
         tokio::try_join!(overtaken, found).ok()
     }
 
-    /// Takes the mount from the node that has it, where that may be dead; `None` if it lives.
+    /// Claims the mount from a holder that may be dead. Returns `None` if the holder is alive.
     async fn overtake(&self, catalog: &Catalog) -> Option<Option<u64>> {
         let me = self.ctx().raft.node_id();
         let present = catalog.origins.get(self.name).map(|claim| claim.origin.clone());
@@ -41,9 +42,11 @@ impl Puller<'_> {
         match claim(self.claims, &self.live, &origin, Urgency::Usual).await {
             Ok(held) => Some(Some(held.epoch)),
             Err(refuse) => {
-                tracing::debug!(mount = %self.name, "its node fetches it on: {}", refuse.text());
+                tracing::debug!(mount = %self.name, "cannot take over the relay: {}", refuse.text());
                 None
             }
         }
     }
 }
+
+//~ UNANSWERED>HOLDER_TIMEOUT overtake>take_over overtaken>takeover sure>confirmed _sure>_confirmed present>holder

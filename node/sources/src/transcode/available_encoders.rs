@@ -1,4 +1,5 @@
-//! What this node's liquidsoap can encode. A real start tells: its `--check` passes encoders that it lacks.
+//! Detects the codecs that this node's liquidsoap can encode. That takes a real run, because `--check` accepts encoders
+//! that the build lacks.
 
 use std::{
     collections::BTreeSet,
@@ -16,22 +17,22 @@ use super::{liquidsoap::Liquidsoap, processors::Ticks};
 use crate::Context;
 use crate::transcode::script::probe_script;
 
-/// How often the processors are looked at, and whether the program is another.
+/// How often CPU usage is sampled and the executable is checked for changes.
 const EVERY: Duration = Duration::from_secs(5);
-/// How often one is tried again that could nothing: its machine may have been busy.
+/// How often to repeat a probe that found no codec. The machine may have been busy.
 const AGAIN: Duration = Duration::from_secs(60);
-/// How long a try may take: half a second's sound, on a busy machine.
+/// The timeout for encoding half a second of audio on a busy machine.
 const PROBE_LIMIT: Duration = Duration::from_secs(15);
-/// How often is looked whether something came.
+/// How often the probe's output files are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// What was found out, in the node's folder: a node that starts again can take mounts on at once.
+/// Caches the probe's result in the data directory, so that a restarted node can transcode immediately.
 const FILE: &str = "liquidsoap.json";
 
-/// A program's file, by its path, its time and its length: another is tried anew.
+/// The executable's path, modification time and size. A change triggers a new probe.
 type Stamp = String;
 
-/// Keeps what this node says of its transcoders right, until `stop`.
+/// Keeps the codecs and idle CPU in this node's load report current, until `stop` is cancelled.
 pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
     let (mut known, mut tried) = (None::<Stamp>, None::<Instant>);
     let mut ticks = Ticks::now();
@@ -54,7 +55,7 @@ pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
             }
             let TranscoderLoad { program, codecs, .. } = load;
             if !program.is_empty() {
-                tracing::info!(%program, ?codecs, "it can make transcoding mounts");
+                tracing::info!(%program, ?codecs, "liquidsoap is available for transcoding");
             }
             ctx.transcoders.tell(|told| (told.program, told.codecs) = (program, codecs));
             (known, tried) = (stamp, Some(Instant::now()));
@@ -84,23 +85,23 @@ fn recall(file: &Path, stamp: &Stamp) -> Option<TranscoderLoad> {
 fn remember(file: &Path, stamp: &Stamp, load: &TranscoderLoad) {
     let text = serde_json::to_vec(&(stamp, load)).unwrap_or_default();
     if let Err(error) = fs::write(file, text) {
-        tracing::debug!(%error, "what liquidsoap can do will be found out anew at the next start");
+        tracing::debug!(%error, "cannot cache liquidsoap's codecs; they will be probed again at the next start");
     }
 }
 
-/// Starts it, and sees what comes.
+/// Runs liquidsoap to detect its version and codecs.
 async fn look(found: Option<Liquidsoap>) -> TranscoderLoad {
     let Some(liquidsoap) = found else { return TranscoderLoad::default() };
     let program = match liquidsoap.version().await {
         Ok(version) => version,
         Err(error) => {
-            tracing::warn!(program = %liquidsoap.path.display(), %error, "liquidsoap cannot be run; no transcoding mount is made here");
+            tracing::warn!(program = %liquidsoap.path.display(), %error, "cannot run liquidsoap; this node will not transcode");
             return TranscoderLoad::default();
         }
     };
     let mut codecs = probe(&liquidsoap, &Codec::ALL).await;
     if codecs.is_empty() {
-        // Where one is missing it does not start at all.
+        // liquidsoap does not start if any encoder is missing, so probe each codec separately.
         for codec in Codec::ALL {
             codecs.extend(probe(&liquidsoap, &[codec]).await);
         }
@@ -108,7 +109,7 @@ async fn look(found: Option<Liquidsoap>) -> TranscoderLoad {
     TranscoderLoad { program, codecs, ..TranscoderLoad::default() }
 }
 
-/// Those that it encoded something with.
+/// Returns the codecs for which liquidsoap produced output.
 async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
     let files: Vec<_> =
         codecs.iter().map(|codec| (codec.name().to_owned(), liquidsoap.dir.join(codec.name()))).collect();
@@ -127,7 +128,7 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
             }
         });
         if let Ok(Some(why)) = ended.await {
-            tracing::debug!(?codecs, %why, "liquidsoap does not encode all of these");
+            tracing::debug!(?codecs, %why, "liquidsoap cannot encode all of these codecs");
         }
         running.end().await;
         let found = encoded(&files);
@@ -135,7 +136,7 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
         Ok::<_, io::Error>(found)
     };
     tried.await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "what liquidsoap can encode was not found out");
+        tracing::warn!(%error, "cannot probe liquidsoap's codecs");
         BTreeSet::new()
     })
 }
@@ -170,3 +171,5 @@ mod tests {
         assert_eq!(recall(&file, &stamp(&program).unwrap()), None);
     }
 }
+
+//~ EVERY>POLL_INTERVAL AGAIN>RETRY_INTERVAL PROBE_LIMIT>PROBE_TIMEOUT LOOK_EVERY>OUTPUT_POLL_INTERVAL FILE>CACHE_FILE could_nothing>has_no_codecs remembered>cached looked>detection look>detect recall>read_cache remember>write_cache told>report has_sound>has_output what_is_remembered_is_of_the_same_program>cache_is_ignored_after_the_executable_changes

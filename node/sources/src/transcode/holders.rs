@@ -83,3 +83,5 @@ impl Holders {
         answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|heard| heard.net_age_ms(view.me)), answer))
     }
 }
+
+//~ PROBE_EVERY>PROBE_INTERVAL heard>report

@@ -19,7 +19,7 @@ use crate::Context;
 
 /// How often a job checks its source and retries storing its leases.
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// A job whose source has been gone this long ends: it takes memory, and starts within a second.
+/// A job ends when its source has been gone this long. An idle liquidsoap uses memory, and restarts within a second.
 const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
 
 /// The state that a job's task shares with the reconciler.
@@ -166,3 +166,5 @@ async fn keep_leases(ctx: &Context, outputs: &Outputs) {
         leases::store_provisional(ctx, active).await;
     }
 }
+
+//~ POLL_EVERY>POLL_INTERVAL keep_leases>maintain_leases

@@ -1,5 +1,7 @@
-//! Transcoding mounts: liquidsoap, run by one node for all mounts of a source, fed from the node's own log of it, and taken as their
-//! source. Which node that is, is a lease for each mount (`autoradio/jobs/transcode/PATH`).
+//! Transcoding mounts.
+//!
+//! One node runs liquidsoap for all outputs of a source. liquidsoap reads the source from that node's log, and sends
+//! each output back as a source. A lease per mount (`autoradio/jobs/transcode/PATH`) decides which node does the work.
 
 mod available_encoders;
 mod holders;
@@ -17,7 +19,7 @@ use autoradio_stream::origin::Claims;
 
 use crate::Context;
 
-/// Sees to the transcoding mounts, until the node stops.
+/// Starts the transcoding tasks. They run until the node stops.
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.lasting
         .keep("liquidsoap encoder probe", ctx.clone(), |ctx, stop| Box::pin(available_encoders::watch(ctx, stop)));

@@ -1,8 +1,8 @@
-//! How much of the machine's processors is free.
+//! Measures the machine's idle CPU.
 
 use std::fs;
 
-/// The processors' time since the machine started, in ticks.
+/// The CPU time since boot, in ticks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Ticks {
     idle: u64,
@@ -10,19 +10,19 @@ pub(super) struct Ticks {
 }
 
 impl Ticks {
-    /// As the system says; `None` where it does not.
+    /// Reads the current counters. `None` if `/proc/stat` is unavailable.
     pub(super) fn now() -> Option<Self> {
         parse(&fs::read_to_string("/proc/stat").ok()?)
     }
 
-    /// What was idle since `before`, in per cent.
+    /// The percentage of CPU time that was idle since `before`.
     pub(super) fn idle_percent_since(self, before: Self) -> u8 {
         let (idle, all) = (self.idle.saturating_sub(before.idle), self.all.saturating_sub(before.all));
         u8::try_from(idle.saturating_mul(100).checked_div(all).unwrap_or(0).min(100)).unwrap_or(100)
     }
 }
 
-/// Reads `/proc/stat`: the first line has user, nice, system, idle, waiting for disks, and more.
+/// Parses `/proc/stat`. Its first line lists user, nice, system, idle, iowait and further counters.
 fn parse(stat: &str) -> Option<Ticks> {
     let numbers = stat.lines().next()?.strip_prefix("cpu ")?.split_ascii_whitespace();
     let numbers: Vec<u64> = numbers.map_while(|number| number.parse().ok()).take(8).collect();
@@ -43,3 +43,5 @@ mod tests {
         assert!(Ticks::now().is_some());
     }
 }
+
+//~ Ticks>CpuTicks all>total

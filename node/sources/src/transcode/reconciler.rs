@@ -1,5 +1,5 @@
-//! Starts a job for the transcoding mounts that no node makes, when it is this node's turn. Every wait for the store, for
-//! another node or for liquidsoap happens in a task of its own, so no mount delays another.
+//! Starts a job for the transcoding mounts that no node is transcoding, when it is this node's turn. Every wait for the
+//! store, for another node or for liquidsoap happens in a separate task, so no mount delays another.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -58,7 +58,7 @@ struct Reconciler {
     failed: BTreeMap<MountName, (Instant, Problem)>,
 }
 
-/// Runs until `stop`.
+/// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(EVERY);
@@ -105,7 +105,7 @@ impl Reconciler {
         view.catalog.origins.keys().chain(logs).any(|name| self.outputs.of(name).next().is_some())
     }
 
-    /// Waits for a task that has ended or was told to stop.
+    /// Waits for a task that has ended or was cancelled, and records a failure.
     async fn finish(&mut self, ctx: &Context, task: Task) {
         let Failure { job, why } = match task.handle.await {
             Ok(Ok(())) => return,
@@ -120,7 +120,7 @@ impl Reconciler {
             return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting one for each output");
         }
         for mount in job.outputs.into_keys() {
-            let problem = ctx.problems.raise(&format!("{mount} cannot be made here: liquidsoap {why}"));
+            let problem = ctx.problems.raise(&format!("cannot transcode {mount} on this node: liquidsoap {why}"));
             self.failed.insert(mount, (Instant::now() + RETRY_AFTER, problem));
         }
     }
@@ -173,3 +173,5 @@ impl Reconciler {
         self.tasks.push(Task { outputs, handle, _stop: stop.drop_guard() });
     }
 }
+
+//~ EVERY>POLL_INTERVAL made>transcode heard>report

@@ -1,4 +1,4 @@
-//! One job: liquidsoap, started again where it ends.
+//! Runs liquidsoap for one job, and restarts it when it exits.
 
 use std::time::{Duration, Instant};
 
@@ -12,21 +12,22 @@ use crate::transcode::{
     transcoders::USER,
 };
 
-/// Waits between restarts: the first, and the longest.
+/// The first and the longest delay before a restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
-/// One that ran for so long ended for a reason of the moment.
+/// The failure count and the backoff are reset after liquidsoap has run this long.
 const STEADY: Duration = Duration::from_secs(60);
-/// After so many ends in a row another node may have more luck.
+/// After this many consecutive failures, the job is left to another node.
 const FAILURES_MAX: u32 = 3;
-/// How often titles are looked at, and whether it sends.
+/// How often titles are copied and liquidsoap's output is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// One that sends nothing for so long, though its source does, is started anew. It connects again by itself after three seconds.
+/// liquidsoap is restarted if it sends nothing for this long while its source is live. It normally reconnects by itself
+/// after three seconds.
 const MUTE_MAX: Duration = Duration::from_secs(20);
 
-/// Runs until told to stop.
+/// Runs until the job is stopped.
 ///
 /// # Errors
-/// Why it ended again and again.
+/// liquidsoap failed [`FAILURES_MAX`] times in a row. The message describes the last failure.
 pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
@@ -42,30 +43,32 @@ pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> 
             return Err(why);
         }
         let wait = backoff.step();
-        tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder ended; starting it again");
+        tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder exited; restarting it");
         if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
             return Ok(());
         }
     }
 }
 
-/// `None` where it was told to stop, else why it ended.
+/// Runs liquidsoap once. Returns why it failed, or `None` if the job was stopped.
 async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
     let (job, stop) = (outputs.job(), outputs.stop());
     if stop.is_cancelled() {
         return None;
     }
-    let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("it is not installed any more".into()) };
-    let Some(front) = ctx.config.http_listen.first() else { return Some("this node has no front".into()) };
+    let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("is no longer installed".into()) };
+    let Some(front) = ctx.config.http_listen.first() else {
+        return Some("needs this node's HTTP server, which is disabled".into());
+    };
     let password = match Password::random() {
         Ok(password) => password,
-        Err(error) => return Some(format!("no password can be made for it: {error}")),
+        Err(error) => return Some(format!("needs a password, which could not be generated: {error}")),
     };
     let admitted = ctx.transcoders.admit(password, job.source.clone(), outputs.tokens());
     let front = Front { address: reachable(*front), user: USER, password: admitted.password().reveal() };
     let mut running = match liquidsoap.start(&script(&front, &job)).await {
         Ok(running) => running,
-        Err(error) => return Some(format!("it cannot be started: {error}")),
+        Err(error) => return Some(format!("failed to start: {error}")),
     };
     ctx.metrics.transcoder_starts_total.inc();
     let mut looks = interval(LOOK_EVERY);
@@ -87,7 +90,9 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
             sent = clock.now();
         } else if clock.now().saturating_sub(sent) >= MUTE_MAX {
             running.end().await;
-            return Some(format!("it sent nothing for {MUTE_MAX:?}, though its source did"));
+            return Some(format!("sent nothing for {MUTE_MAX:?} although its source was live"));
         }
     }
 }
+
+//~ STEADY>STABLE_AFTER LOOK_EVERY>POLL_INTERVAL MUTE_MAX>OUTPUT_TIMEOUT looks>polls front>endpoint admitted>registration

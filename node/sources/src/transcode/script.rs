@@ -1,5 +1,5 @@
-//! liquidsoap's script. It runs without the standard library, which takes three seconds to be read, and has neither callbacks nor
-//! settings, which are others in each version: measured with 2.1.3 and 2.3.2.
+//! Generates liquidsoap scripts. They avoid the standard library, which takes three seconds to load. They also avoid
+//! callbacks and settings, which differ between versions (tested with 2.1.3 and 2.3.2).
 
 use std::{
     fmt::Write,
@@ -10,37 +10,40 @@ use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Codec, MountName, StereoMode, Transcode};
 use autoradio_placement::transcode::Job;
 
-/// The bit rates of MP3, in kbit/s: from 32 kHz on, and below. liquidsoap ends where it is told another.
+/// The valid MP3 bit rates in kbit/s, for sample rates of at least 32 kHz and for lower ones. liquidsoap exits on any
+/// other bit rate.
 const MP3_KBIT_PER_S: [&[u32]; 2] = [
     &[32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320],
     &[8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160],
 ];
-/// The lowest sample rate to which the first of them belong.
+/// The lowest sample rate that uses the first list of bit rates.
 const MP3_HIGH_HZ: u32 = 32_000;
-/// How long it waits for its source, in seconds: the node ends it where nothing comes for long.
+/// liquidsoap's input timeout, in seconds. It is long because the node itself stops a job that has no source.
 const PATIENCE_S: u32 = 86_400;
 
-/// The node's own front, as its transcoder meets it.
+/// The address and credentials with which a transcoder connects to this node's HTTP server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Front<'a> {
-    /// Where it is.
+    /// The HTTP server's address.
     pub address: SocketAddr,
     /// The user that the transcoder logs in as.
     pub user: &'a str,
-    /// Its password, which it also says when it listens: as its program's name, since versions differ in all other ways.
+    /// The transcoder's password. As a listener, the transcoder sends it as its user agent, the only method that works
+    /// in every version.
     pub password: &'a str,
 }
 
-/// What makes these mounts of their source.
+/// The script that transcodes a job's source to its outputs.
 #[must_use]
 pub(super) fn script(front: &Front<'_>, job: &Job) -> String {
     let is_mono = |made: &Transcode| made.channels == Some(1);
     let mut text = String::new();
-    // An input has as many channels as its outputs, and is decoded to them.
+    // liquidsoap decodes an input to the channel count of its outputs, so mono and stereo need separate inputs.
     for (name, mono) in [("in_stereo", false), ("in_mono", true)] {
         if job.outputs.values().any(|made| is_mono(made) == mono) {
             let url = format!("http://{}/_stream{}", front.address, encoded(job.source.as_str()));
-            // Its pace is the source's: by a clock of its own it would run dry, or over, after some hours.
+            // `self_sync` follows the source's pace. With its own clock, liquidsoap would underrun or overrun after
+            // some hours.
             let _ = writeln!(
                 text,
                 "{name} = input.http(self_sync=true, timeout={PATIENCE_S}., poll_delay=0.5, user_agent={}, {})",
@@ -70,7 +73,8 @@ pub(super) fn script(front: &Front<'_>, job: &Job) -> String {
     text
 }
 
-/// Encodes half a second to a file for each codec, named as it: what is not empty then is possible.
+/// A script that encodes half a second per codec, to a file named after the codec. A non-empty file shows that the
+/// codec works.
 #[must_use]
 pub(super) fn probe_script(codecs: &[Codec]) -> String {
     let mut text = "s = sine(duration=0.5)\n".to_owned();
@@ -82,10 +86,10 @@ pub(super) fn probe_script(codecs: &[Codec]) -> String {
 }
 
 fn probe_source() -> MountName {
-    MountName::parse("/probe").expect("it is a mount's name")
+    MountName::parse("/probe").expect("/probe is a valid mount name")
 }
 
-/// The encoder, with numbers only.
+/// The encoder expression. It contains no user text, only numbers.
 fn encoder(made: &Transcode) -> String {
     let rate = made.samplerate_hz.unwrap_or(if made.codec == Codec::Opus { 48_000 } else { 44_100 });
     let (channels, bitrate) = (made.channels.unwrap_or(2), made.bitrate_kbit_per_s);
@@ -122,7 +126,7 @@ fn encoder(made: &Transcode) -> String {
     }
 }
 
-/// The nearest that there is.
+/// The valid MP3 bit rate that is nearest to `wanted`.
 fn mp3_bitrate(wanted: u32, samplerate_hz: u32) -> u32 {
     let there = MP3_KBIT_PER_S[usize::from(samplerate_hz < MP3_HIGH_HZ)];
     there.iter().copied().min_by_key(|rate| rate.abs_diff(wanted)).unwrap_or(wanted)
@@ -136,13 +140,13 @@ fn content_type(codec: Codec) -> &'static str {
     }
 }
 
-/// A path as it is in a URL, so that nothing in it has a meaning, neither there nor in a script.
+/// Percent-encodes a path, so that no character is special in a URL or a script.
 fn encoded(path: &str) -> String {
     percent_encode(path, b"/-._~")
 }
 
-/// A string. liquidsoap runs what is between `#{` and `}` in one, and no escape keeps it from that (`\x23{` neither): so letters, digits
-/// and a few signs are all that comes into a script. What we write there is of these; the rest is left out.
+/// Quotes a string, and drops all but letters, digits and a few safe symbols. liquidsoap executes anything between `#{`
+/// and `}` in a string, and no escape prevents that, not even `\x23{`. Callers pass only safe characters.
 fn literal(text: &str) -> String {
     let is_plain = |c: &char| c.is_ascii_alphanumeric() || "/-._~%:[]".contains(*c);
     format!("\"{}\"", text.chars().filter(is_plain).collect::<String>())
@@ -151,3 +155,5 @@ fn literal(text: &str) -> String {
 #[cfg(test)]
 #[path = "script_tests.rs"]
 mod tests;
+
+//~ PATIENCE_S>INPUT_TIMEOUT_S Front>Endpoint front>endpoint made>transcode there>valid

@@ -1,4 +1,4 @@
-//! What liquidsoap is told, also where names are hostile.
+//! Tests the generated liquidsoap scripts, including with hostile mount names.
 
 use std::{
     collections::BTreeMap,
@@ -43,21 +43,21 @@ fn each_codec_and_channel_has_what_it_needs() {
     "#);
 }
 
-/// A name as anybody may write it: what is code elsewhere, and letters of all kinds.
+/// Generates mount names from arbitrary characters and script injection attempts.
 fn names() -> impl Strategy<Value = MountName> {
     let piece = prop_oneof!["\\PC{1,12}", Just("#{shutdown()}".to_owned()), Just("^\"\\x23{1}".to_owned())];
     prop::collection::vec(piece, 1..4)
-        .prop_filter_map("it is none", |pieces| MountName::parse(&format!("/{}", pieces.concat())).ok())
+        .prop_filter_map("invalid mount name", |pieces| MountName::parse(&format!("/{}", pieces.concat())).ok())
 }
 
-/// What is between quotes, and what is not.
+/// Splits a script into its string literals and the remaining code.
 fn pieces(script: &str) -> (Vec<&str>, String) {
     let all: Vec<&str> = script.split('"').collect();
     (all.iter().skip(1).step_by(2).copied().collect(), all.iter().step_by(2).copied().collect())
 }
 
 proptest! {
-    /// Whatever mounts are called, scripts differ in literals alone, and these say nothing but a path.
+    /// Mount names affect only string literals, and those contain only safe characters.
     #[test]
     fn no_name_becomes_code(source in names(), output in names()) {
         let script = script_of(source.as_str(), [(output, made(Codec::Mp3))]);
@@ -68,7 +68,7 @@ proptest! {
     }
 }
 
-/// Asks the program itself whether it takes the scripts of hostile names, where it is installed. As root it takes none.
+/// Checks scripts with hostile names against the real liquidsoap, if it is installed.
 #[test]
 fn liquidsoap_takes_the_scripts() {
     let names = ["/a;shutdown()", "/${HOME}", "/(*", "/ü{1+1}", "/'|`id`", "/a&b=c,d"];
@@ -81,7 +81,7 @@ fn liquidsoap_takes_the_scripts() {
     }
 }
 
-/// What liquidsoap finds wrong with a script.
+/// Runs `liquidsoap --check` on a script. liquidsoap refuses to run as root, so root switches user first.
 fn checked(script: &str) -> Result<(), String> {
     let is_root = std::fs::metadata("/proc/self").is_ok_and(|me| std::os::unix::fs::MetadataExt::uid(&me) == 0);
     let mut command = Command::new(if is_root { "setpriv" } else { "liquidsoap" });
@@ -90,8 +90,10 @@ fn checked(script: &str) -> Result<(), String> {
     }
     command.args(["--no-stdlib", "--check", "-"]).current_dir("/").stdin(Stdio::piped());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("liquidsoap starts");
-    child.stdin.take().expect("it is piped").write_all(script.as_bytes()).expect("liquidsoap reads the script");
+    child.stdin.take().expect("stdin is piped").write_all(script.as_bytes()).expect("liquidsoap reads the script");
     let ended = child.wait_with_output().expect("liquidsoap ends");
     let said = [ended.stdout, ended.stderr].concat();
     if ended.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&said).into_owned()) }
 }
+
+//~ front>endpoint pieces#2>split_literals said>output checked>check_script liquidsoap_takes_the_scripts>liquidsoap_accepts_the_scripts

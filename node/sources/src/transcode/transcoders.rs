@@ -1,4 +1,5 @@
-//! The transcoders that this node runs, as its front and its reports know them.
+//! The registry of this node's transcoders. The HTTP server uses it to authenticate them, and load reports to describe
+//! them.
 
 use std::{
     collections::BTreeMap,
@@ -18,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 /// The user that transcoders log in as.
 pub(crate) const USER: &str = "autoradio";
 
-const UNPOISONED: &str = "nothing panics while it holds the transcoders";
+const UNPOISONED: &str = "the transcoder locks are never poisoned";
 
 /// The transcoders that this node runs. Cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +28,7 @@ pub struct Transcoders {
     told: Arc<Mutex<TranscoderLoad>>,
 }
 
-/// One run of one: what it may do at this node's front, and nowhere else.
+/// The credentials and permissions of one liquidsoap process. They are valid only on this node's HTTP server.
 #[derive(Debug)]
 pub(crate) struct Transcoder {
     password: Password,
@@ -37,14 +38,14 @@ pub(crate) struct Transcoder {
     sending: AtomicU32,
 }
 
-/// Lets a transcoder in for as long as it lives.
+/// Guard for a registered transcoder. Dropping it revokes the transcoder's password.
 #[derive(Debug)]
 pub struct Admitted {
     all: Transcoders,
     transcoder: Arc<Transcoder>,
 }
 
-/// A mount that a transcoder sends, for as long as it does.
+/// Guard for a transcoder's source connection to one output mount.
 #[derive(Debug)]
 pub struct Sending {
     transcoder: Arc<Transcoder>,
@@ -52,18 +53,18 @@ pub struct Sending {
 }
 
 impl Transcoders {
-    /// What this node says of them.
+    /// The transcoding part of this node's load report.
     #[must_use]
     pub fn load(&self) -> TranscoderLoad {
         self.told.lock().expect(UNPOISONED).clone()
     }
 
-    /// Changes what is said.
+    /// Edits the transcoding part of the load report.
     pub fn tell(&self, change: impl FnOnce(&mut TranscoderLoad)) {
         change(&mut self.told.lock().expect(UNPOISONED));
     }
 
-    /// Lets one in that says this password: it may listen to `source` and send `outputs`.
+    /// Registers a transcoder. With this password it may listen to `source` and send to `outputs`.
     pub fn admit(
         &self,
         password: Password,
@@ -79,7 +80,7 @@ impl Transcoders {
         self.running.lock().expect(UNPOISONED).iter().find(|one| one.password.is(said)).cloned()
     }
 
-    /// The transcoder that sends this request to a mount that it makes.
+    /// Authenticates a source request as a local transcoder that may send to `mount`.
     pub fn sender(
         &self,
         http_listen: &[SocketAddr],
@@ -95,7 +96,7 @@ impl Transcoders {
         Some(Sending { transcoder, retired })
     }
 
-    /// Whether it is a transcoder that listens to its source.
+    /// Whether a listener request comes from a local transcoder whose source is `mount`.
     pub fn is_reader(&self, http_listen: &[SocketAddr], mount: &MountName, head: &RequestHead, from: IpAddr) -> bool {
         is_here(http_listen, from) && self.find(head.user_agent()).is_some_and(|found| found.source == *mount)
     }
@@ -108,7 +109,7 @@ fn is_here(http_listen: &[SocketAddr], from: IpAddr) -> bool {
 }
 
 impl Sending {
-    /// What it is made of.
+    /// The mount that the output is transcoded from.
     pub fn source(&self) -> &MountName {
         &self.transcoder.source
     }
@@ -131,11 +132,12 @@ impl Drop for Sending {
 }
 
 impl Admitted {
-    /// How many of its mounts it sends now, on air or waiting.
+    /// The number of outputs that are connected, whether on air or waiting.
     pub fn sending(&self) -> u32 {
         self.transcoder.sending.load(Ordering::Relaxed)
     }
 
+    /// The password that the transcoder logs in with.
     pub fn password(&self) -> &Password {
         &self.transcoder.password
     }
@@ -172,7 +174,7 @@ mod tests {
         let may = |mount: &str, head: &RequestHead, from| all.sender(&listen, &name(mount), head, from).is_some();
         assert!(may("/a", &right, here) && may("/a", &right, "::ffff:192.0.2.1".parse().unwrap()));
         assert!(!may("/a", &right, [192, 0, 2, 2].into()), "from another machine");
-        assert!(!may("/live", &right, here), "its source is not its to send");
+        assert!(!may("/live", &right, here), "a transcoder may not send to its source");
         assert!(!may("/a", &head("source", password.reveal()), here) && !may("/a", &head(USER, "wrong"), here));
         assert!(
             all.is_reader(&listen, &name("/live"), &right, here) && !all.is_reader(&listen, &name("/a"), &right, here)
@@ -185,6 +187,8 @@ mod tests {
         outputs[&name("/b")].cancel();
         assert!(stop.is_cancelled() && sibling.is_retired() && !sending.unwrap().is_retired());
         drop(admitted);
-        assert!(!may("/a", &right, here), "it has ended");
+        assert!(!may("/a", &right, here), "the registration was dropped");
     }
 }
+
+//~ Admitted>Registration admitted>registration Sending>TranscoderOutput told>load tell>update_load admit>register said>password is_here>is_local a_transcoder_may_do_what_it_was_started_for_and_from_here_only>transcoder_is_limited_to_its_mounts_and_this_machine

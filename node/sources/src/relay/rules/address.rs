@@ -1,4 +1,4 @@
-//! Where a relay's URL may lead: to another station, and not into the networks that the nodes are in.
+//! Keeps relays from connecting to private networks or to the cluster's own nodes.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -7,54 +7,55 @@ use autoradio_placement::host::url_host;
 use autoradio_text::redact;
 use url::{Host, Url};
 
-/// What is said of a forbidden place.
-const HINT: &str = "a relay may lead there only with --allow-private";
+/// Appended to the error for a forbidden address.
+const HINT: &str = "use --allow-private to let a relay connect to it";
 
-/// IPv4 that is not on the public internet, as address and length of the prefix (RFC 6890 and those after it).
+/// The non-public IPv4 ranges as address, prefix length and description (RFC 6890 and its updates).
 const NOT_PUBLIC_V4: [(Ipv4Addr, u32, &str); 15] = [
     (Ipv4Addr::new(0, 0, 0, 0), 8, "this network"),
     (Ipv4Addr::new(10, 0, 0, 0), 8, "private"),
-    (Ipv4Addr::new(100, 64, 0, 0), 10, "a provider's own"),
-    (Ipv4Addr::new(127, 0, 0, 0), 8, "this machine"),
+    (Ipv4Addr::new(100, 64, 0, 0), 10, "carrier-grade NAT"),
+    (Ipv4Addr::new(127, 0, 0, 0), 8, "loopback"),
     (Ipv4Addr::new(169, 254, 0, 0), 16, "link-local"),
     (Ipv4Addr::new(172, 16, 0, 0), 12, "private"),
     (Ipv4Addr::new(192, 0, 0, 0), 24, "reserved"),
-    (Ipv4Addr::new(192, 0, 2, 0), 24, "for examples"),
+    (Ipv4Addr::new(192, 0, 2, 0), 24, "documentation"),
     (Ipv4Addr::new(192, 88, 99, 0), 24, "reserved"),
     (Ipv4Addr::new(192, 168, 0, 0), 16, "private"),
-    (Ipv4Addr::new(198, 18, 0, 0), 15, "for tests"),
-    (Ipv4Addr::new(198, 51, 100, 0), 24, "for examples"),
-    (Ipv4Addr::new(203, 0, 113, 0), 24, "for examples"),
+    (Ipv4Addr::new(198, 18, 0, 0), 15, "benchmarking"),
+    (Ipv4Addr::new(198, 51, 100, 0), 24, "documentation"),
+    (Ipv4Addr::new(203, 0, 113, 0), 24, "documentation"),
     (Ipv4Addr::new(224, 0, 0, 0), 4, "multicast"),
     (Ipv4Addr::new(240, 0, 0, 0), 4, "reserved"),
 ];
 
-/// The same in IPv6. All that is public is within 2000::/3, but for addresses that have one of IPv4 in them.
+/// The non-public IPv6 ranges within 2000::/3. Addresses outside that block are public only if they embed a public IPv4
+/// address.
 const NOT_PUBLIC_V6: [(Ipv6Addr, u32, &str); 4] = [
     (Ipv6Addr::new(0x2001, 0, 0, 0, 0, 0, 0, 0), 23, "reserved"),
-    (Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0), 32, "for examples"),
-    (Ipv6Addr::new(0x3fff, 0, 0, 0, 0, 0, 0, 0), 20, "for examples"),
+    (Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0), 32, "documentation"),
+    (Ipv6Addr::new(0x3fff, 0, 0, 0, 0, 0, 0, 0), 20, "documentation"),
     (Ipv6Addr::new(0x3ffe, 0, 0, 0, 0, 0, 0, 0), 16, "reserved"),
 ];
 
 /// Checks the host of a URL, and the address that a relay is about to connect to.
 ///
 /// # Errors
-/// Why it may not, and what would be right.
+/// The host or address is forbidden. The message gives the reason and the fix.
 pub fn check_place(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), String> {
     check_address(catalog, ip)?;
     check_host(catalog, host)
 }
 
-/// Refuses relays whose URLs say by themselves that they lead where relays may not go. Names are looked up when they are fetched.
+/// Rejects a relay whose URL is forbidden without a DNS lookup. Resolved addresses are checked when the relay connects.
 ///
 /// # Errors
-/// Why one may not, and what would be right.
+/// A URL is invalid or forbidden. The message gives the reason and the fix.
 pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), String> {
     let Some(relay) = mount.relay.as_ref().filter(|relay| !relay.allow_private) else { return Ok(()) };
     relay.urls.iter().try_for_each(|url| {
         let shown = || redact::url(url);
-        let parsed = Url::parse(url).map_err(|error| format!("{:?} is no URL of a stream: {error}", shown()))?;
+        let parsed = Url::parse(url).map_err(|error| format!("{:?} is not a valid stream URL: {error}", shown()))?;
         match parsed.host() {
             Some(Host::Ipv4(ip)) => check_address(catalog, ip.into()),
             Some(Host::Ipv6(ip)) => check_address(catalog, ip.into()),
@@ -67,7 +68,7 @@ pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), String> {
 fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), String> {
     let ip = ip.to_canonical();
     if let Some(kind) = not_public(ip) {
-        return Err(format!("{ip} is no public address ({kind}); {HINT}"));
+        return Err(format!("{ip} is not a public address ({kind}); {HINT}"));
     }
     let is_ours = |host: &str| host.parse::<IpAddr>().is_ok_and(|own| own.to_canonical() == ip);
     let own = catalog.members.values().find(|member| {
@@ -77,7 +78,7 @@ fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), String> {
     own.map_or(Ok(()), |member| Err(format!("{ip} is {}, a node of this cluster; {HINT}", member.name)))
 }
 
-/// By what the members are called.
+/// Rejects `localhost` and the names of cluster members.
 fn check_host(catalog: &Catalog, host: &str) -> Result<(), String> {
     if host.eq_ignore_ascii_case("localhost") {
         return Err(format!("localhost is this machine; {HINT}"));
@@ -87,8 +88,8 @@ fn check_host(catalog: &Catalog, host: &str) -> Result<(), String> {
     own.map_or(Ok(()), |member| Err(format!("{host} is {}, a node of this cluster; {HINT}", member.name)))
 }
 
-/// Whether a member is called so, alone or in the cluster's domain: `stream.example.org` is none of a node `stream` elsewhere. Addresses
-/// are checked besides.
+/// Whether `host` is a member's name, either bare or within the cluster's domain. `stream.example.org` does not match a
+/// node `stream` in another domain. Addresses are checked separately.
 fn is_name_of(member: &Member, domain: &str, host: &str) -> bool {
     let within = host.strip_suffix(domain).and_then(|host| host.strip_suffix('.')).filter(|_| !domain.is_empty());
     let urls = member.peer_urls.iter().chain(&member.client_urls).map(|url| url_host(url));
@@ -96,7 +97,7 @@ fn is_name_of(member: &Member, domain: &str, host: &str) -> bool {
     names.any(|name| name.eq_ignore_ascii_case(host) || within.is_some_and(|within| name.eq_ignore_ascii_case(within)))
 }
 
-/// What kind of address it is, if it is not a public one.
+/// Describes the range of a non-public address. `None` for a public address.
 fn not_public(ip: IpAddr) -> Option<&'static str> {
     match ip {
         IpAddr::V4(ip) => {
@@ -115,7 +116,7 @@ fn not_public(ip: IpAddr) -> Option<&'static str> {
     }
 }
 
-/// The address of IPv4 that a translator (64:ff9b::/96, RFC 6052) or 6to4 (2002::/16, RFC 3056) would send to.
+/// The IPv4 address that NAT64 (64:ff9b::/96, RFC 6052) or 6to4 (2002::/16, RFC 3056) would forward to.
 fn inner_v4(ip: Ipv6Addr) -> Option<Ipv4Addr> {
     match ip.segments() {
         [0x64, 0xff9b, 0, 0, 0, 0, high, low] | [0x2002, high, low, ..] => {
@@ -204,3 +205,5 @@ mod tests {
         }
     }
 }
+
+//~ check_place>check_destination what_a_url_says_itself_is_refused_at_once>forbidden_url_is_rejected_without_a_lookup names_of_nodes_are_known>node_names_are_rejected only_public_addresses_that_are_not_ours>only_public_addresses_outside_the_cluster_are_allowed

@@ -1,35 +1,37 @@
-//! HLS (RFC 8216), as far as a radio needs it: which variant, and which piece comes next.
+//! The part of HLS (RFC 8216) that a relay needs: choosing a variant and the next segment.
 
 use url::Url;
 
 use super::playlist::join;
 
-/// A live stream is begun so many pieces before its end (RFC 8216 §6.3.3), so that the next one is there in time.
+/// A live stream is joined this many segments before its end (RFC 8216 §6.3.3), so that the next segment arrives in
+/// time.
 const FROM_END: usize = 3;
-/// One that goes on where another node ended, so many: the list may have moved on by one since, and what was heard is left out.
+/// A takeover starts this many segments before the end, because the playlist may have advanced by one. Audio that was
+/// already played is dropped.
 const FROM_END_AGAIN: usize = 4;
-/// Pieces that are kept of a list: some name all of a day.
+/// The maximum number of segments kept from a playlist. Some playlists list a whole day.
 const SEGMENTS_MAX: usize = 64;
-/// The longest and shortest time that is believed of a piece, in seconds.
+/// The range to which a playlist's target duration is clamped, in seconds.
 const TARGET_S: (u64, u64) = (1, 60);
 
-/// A piece of sound.
+/// A media segment in a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// Its place in the stream.
+    /// The media sequence number.
     pub sequence: u64,
-    /// Where it is.
+    /// The segment's absolute URL.
     pub url: Url,
 }
 
-/// The newest pieces of a stream.
+/// The newest segments of an HLS stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MediaPlaylist {
-    /// How long a piece is at most, in seconds.
+    /// The maximum duration of a segment, in seconds.
     pub target_s: u64,
-    /// The pieces in order.
+    /// The segments, oldest first.
     pub segments: Vec<Segment>,
-    /// Whether no more will come.
+    /// Whether the playlist has `#EXT-X-ENDLIST`.
     pub is_ended: bool,
 }
 
@@ -49,7 +51,7 @@ fn attribute<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     None
 }
 
-/// What a master playlist names: sound without pictures first, then variants from the best on.
+/// The URLs in a master playlist: audio-only renditions first, then variants by descending bandwidth.
 pub(super) fn variants(text: &str, base: &Url) -> Vec<Url> {
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
     let is_sound = |line: &&&str| line.starts_with("#EXT-X-MEDIA:") && attribute(line, "TYPE") == Some("AUDIO");
@@ -65,10 +67,10 @@ pub(super) fn variants(text: &str, base: &Url) -> Vec<Url> {
 }
 
 impl MediaPlaylist {
-    /// Reads one that was at `base`.
+    /// Parses a playlist that was fetched from `base`.
     ///
     /// # Errors
-    /// Why it cannot be played here.
+    /// The stream uses encryption, MP4 segments or byte ranges.
     pub fn parse(text: &str, base: &Url) -> Result<Self, String> {
         let number = |line: &str| line.split_once(':').and_then(|(_, value)| value.trim().parse::<u64>().ok());
         let mut list = Self { target_s: 10, segments: Vec::new(), is_ended: false };
@@ -79,13 +81,13 @@ impl MediaPlaylist {
                 "#EXT-X-MEDIA-SEQUENCE" => next = number(line).unwrap_or(0),
                 "#EXT-X-ENDLIST" => list.is_ended = true,
                 "#EXT-X-KEY" if attribute(line, "METHOD") != Some("NONE") => {
-                    return Err("the stream is encrypted; only open ones can be relayed".into());
+                    return Err("the stream is encrypted and cannot be relayed".into());
                 }
                 "#EXT-X-MAP" => {
                     return Err("the stream is HLS in MP4; only MPEG-TS, AAC and MP3 can be relayed".into());
                 }
                 "#EXT-X-BYTERANGE" => {
-                    return Err("the stream's pieces are parts of a file, and cannot be relayed".into());
+                    return Err("the stream's segments are byte ranges of a file and cannot be relayed".into());
                 }
                 "" => {}
                 tag if tag.starts_with('#') => {}
@@ -100,19 +102,19 @@ impl MediaPlaylist {
         Ok(list)
     }
 
-    /// The piece to begin with; `goes_on`: with a stream that was heard a moment ago.
+    /// The segment to start with. `resumes` means that the stream was playing a moment ago.
     #[must_use]
     pub fn first(&self, goes_on: bool) -> Option<&Segment> {
         self.segments.iter().rev().take(if goes_on { FROM_END_AGAIN } else { FROM_END }).next_back()
     }
 
-    /// The piece after the one of this number; near the end where the numbers began anew.
+    /// The segment after number `played`. If the numbering has restarted, returns a segment near the end.
     #[must_use]
     pub fn after(&self, played: u64) -> Option<&Segment> {
         let last = self.segments.last()?.sequence;
         match played.checked_sub(last) {
             None | Some(0) => self.segments.iter().find(|segment| segment.sequence > played),
-            // An old copy of the list.
+            // A stale copy of the playlist.
             Some(missing) if missing <= FROM_END as u64 => None,
             Some(_) => self.first(false),
         }
@@ -138,8 +140,8 @@ mod tests {
         assert_eq!(list.segments[3].url.as_str(), "https://b.example/d.ts?x");
         let after = |played| list.after(played).map(|segment| segment.sequence);
         assert_eq!([41, 42, 43].map(after), [Some(42), Some(43), None]);
-        assert_eq!(after(10), Some(40), "it was away for long");
-        assert_eq!((after(45), after(9_000)), (None, Some(41)), "an old copy, and numbers from anew");
+        assert_eq!(after(10), Some(40), "the relay fell far behind");
+        assert_eq!((after(45), after(9_000)), (None, Some(41)), "a stale copy, and restarted numbering");
         assert_eq!([false, true].map(|goes_on| list.first(goes_on).unwrap().sequence), [41, 40]);
     }
 
@@ -148,9 +150,11 @@ mod tests {
         for (text, why) in [
             ("#EXT-X-KEY:METHOD=AES-128,URI=\"k\"\na.ts", "encrypted"),
             ("#EXT-X-MAP:URI=\"init.mp4\"\na.m4s", "MP4"),
-            ("#EXT-X-BYTERANGE:1@0\na.ts", "parts"),
+            ("#EXT-X-BYTERANGE:1@0\na.ts", "byte ranges"),
         ] {
             assert!(parse(text).unwrap_err().contains(why), "{text}");
         }
     }
 }
+
+//~ FROM_END_AGAIN>FROM_END_RESUMING goes_on>resumes is_sound>is_audio sound>audio pieces_one_after_the_other>segments_follow_in_sequence what_cannot_be_played_is_said>unsupported_features_are_reported

@@ -1,19 +1,20 @@
-//! Playlists of other stations: which URLs are in them.
+//! Parses the playlists of upstream stations.
 
 use quick_xml::{Reader, events::Event};
 use url::Url;
 
 use super::hls::{self, MediaPlaylist};
 
-/// URLs that are taken of a playlist: stations name a few servers, and no relay tries more in one round.
+/// The maximum number of URLs taken from a playlist. Stations list only a few servers, and a relay tries no more in one
+/// round.
 const URLS_MAX: usize = 8;
 
-/// What a playlist has.
+/// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listed {
     /// URLs of streams or of other playlists, the best first.
     Urls(Vec<Url>),
-    /// Pieces of sound, of which there will be more.
+    /// The segments of an HLS stream.
     Media(MediaPlaylist),
 }
 
@@ -32,10 +33,10 @@ const TYPES: [&str; 12] = [
     "application/x-scpls",
     "application/xspf+xml",
 ];
-/// What their files end with, where the server does not know better than to call them text or bytes.
+/// File extensions that identify a playlist when the server sends a generic content type.
 const ENDINGS: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
 
-/// Whether what is of this type, at this path, is a playlist.
+/// Whether a response with this content type and path is a playlist.
 #[must_use]
 pub fn is_playlist(content_type: &str, path: &str) -> bool {
     let path = path.to_ascii_lowercase();
@@ -45,10 +46,10 @@ pub fn is_playlist(content_type: &str, path: &str) -> bool {
     TYPES.contains(&content_type) || (says_nothing && ENDINGS.iter().any(|ending| path.ends_with(ending)))
 }
 
-/// Reads a playlist that was at `base`: M3U, HLS, PLS or XSPF, by what it looks like.
+/// Parses a playlist that was fetched from `base`. The format (M3U, HLS, PLS or XSPF) is detected from the text.
 ///
 /// # Errors
-/// Why nothing in it can be played.
+/// The playlist has nothing playable.
 pub fn read_playlist(text: &str, base: &Url) -> Result<Listed, String> {
     let text = text.trim_start_matches('\u{feff}').trim_start();
     if text.contains("#EXT-X-STREAM-INF") || text.contains("#EXT-X-MEDIA:") {
@@ -72,15 +73,15 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<Listed, String> {
 
 fn listed(mut urls: Vec<Url>) -> Result<Listed, String> {
     urls.truncate(URLS_MAX);
-    if urls.is_empty() { Err("the playlist names no stream".into()) } else { Ok(Listed::Urls(urls)) }
+    if urls.is_empty() { Err("the playlist lists no stream".into()) } else { Ok(Listed::Urls(urls)) }
 }
 
-/// A URL of a playlist, where it is one that can be fetched.
+/// Resolves a playlist entry against `base`. `None` unless the result is an HTTP or HTTPS URL.
 pub(super) fn join(base: &Url, url: &str) -> Option<Url> {
     base.join(url).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
-/// What stands in XSPF's `<location>`.
+/// The contents of the `<location>` elements of an XSPF playlist.
 fn locations(text: &str) -> Vec<String> {
     let (mut reader, mut found, mut within) = (Reader::from_str(text), Vec::new(), false);
     loop {
@@ -96,7 +97,7 @@ fn locations(text: &str) -> Vec<String> {
                     url.push_str(part.trim());
                 }
             }
-            // `&amp;` stands in URLs with a query; no other one does.
+            // `&amp;` is the only entity that occurs in URLs.
             Ok(Event::GeneralRef(name)) if within && &*name == "amp" => {
                 if let Some(url) = found.last_mut() {
                     url.push('&');
@@ -158,3 +159,5 @@ mod tests {
         }
     }
 }
+
+//~ Listed>PlaylistContents ENDINGS>EXTENSIONS ending>extension says_nothing>is_generic each_form>each_format_is_parsed a_master_playlist_names_sound_first_then_the_best>master_playlist_orders_audio_first_then_by_bandwidth what_is_a_playlist>playlists_are_detected_by_type_or_extension
