@@ -1,5 +1,5 @@
-//! The program, started where something is in its way: its predecessor that has not ended, another program's port, a cluster
-//! that is being founded anew.
+//! Starts the daemon while its predecessor is still exiting, while a port is in use, and while a cluster is being
+//! recreated.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use std::{
 
 use crate::support::free_addr;
 
-/// For all nodes to be founded and healthy, on a machine that does much else.
+/// Long enough for all nodes to become healthy on a busy machine.
 const LIMIT: Duration = Duration::from_secs(90);
 
 fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
@@ -28,7 +28,7 @@ fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// A machine on which the program is run: its folder, its ports, and what it wrote.
+/// The folder, ports and log of one daemon.
 struct Machine {
     name: String,
     dir: PathBuf,
@@ -103,7 +103,7 @@ impl Machine {
     }
 }
 
-/// Ends it as an administrator does, without waiting.
+/// Sends `SIGTERM` without waiting.
 fn ask_to_end(child: &Child) {
     assert!(Command::new("kill").arg(child.id().to_string()).status().expect("kill(1) runs").success());
 }
@@ -113,7 +113,7 @@ fn kill(mut child: Child) {
     child.wait().expect("it is waited for");
 }
 
-/// The node that ended removed its successor's socket, and radioctl said that nothing ran.
+/// Regression test: the exiting node removed its successor's socket, so radioctl reported that no node was running.
 #[test]
 fn a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_own_socket() {
     let dir = tempfile::tempdir().unwrap();
@@ -131,7 +131,7 @@ fn a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_ow
     kill(old);
 }
 
-/// The cluster was made, then the node ended; the next `init` said that there was one.
+/// Regression test: the node created the cluster before it failed, so the next `init` reported an existing cluster.
 #[test]
 fn a_port_that_is_taken_is_named_with_its_program_before_anything_is_made() {
     let dir = tempfile::tempdir().unwrap();
@@ -154,7 +154,7 @@ fn a_port_that_is_taken_is_named_with_its_program_before_anything_is_made() {
     kill(child);
 }
 
-/// One founded, and the others waited for it to let them in, while it waited for them.
+/// Regression test: one node created a cluster and waited for the others, while they waited to be admitted to it.
 #[test]
 fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_each_time() {
     let rounds = std::env::var("AUTORADIO_ROUNDS").map_or(2, |rounds| rounds.parse().unwrap());
@@ -167,7 +167,7 @@ fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_eac
     for round in 0..rounds {
         let began = Instant::now();
         for (machine, child) in machines.iter().zip(&mut children) {
-            // Every other time each is killed; else it ends in its own time, and is emptied then.
+            // Alternate between a kill and a clean shutdown.
             if round % 2 == 0 {
                 child.kill().unwrap()
             } else {
@@ -182,3 +182,5 @@ fn a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_eac
     }
     children.into_iter().for_each(kill);
 }
+
+//~ LIMIT>TIMEOUT ask_to_end>terminate front>http a_node_that_is_started_while_its_predecessor_ends_waits_for_it_and_has_its_own_socket>new_process_waits_for_its_predecessor_and_keeps_its_socket a_port_that_is_taken_is_named_with_its_program_before_anything_is_made>port_in_use_is_reported_with_its_owner_before_anything_is_created a_list_that_is_stopped_emptied_and_founded_anew_one_by_one_is_one_cluster_each_time>static_cluster_can_be_wiped_and_recreated_node_by_node

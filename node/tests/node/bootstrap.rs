@@ -1,4 +1,5 @@
-//! etcd's bootstrap, literally: a list of one, members added by the v2 API before they start, lists copied into them.
+//! etcd's bootstrap procedure: start one node, add members with the v2 API, and start them with the printed member
+//! list.
 
 use std::path::Path;
 
@@ -10,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::support::{config, eventually, get, put};
 
-/// One request to a node's client port: status and body.
+/// Sends one request to a node's client port. Returns the status and the body.
 async fn ask(config: &Config, method: &str, path: &str, body: &str) -> (u16, String) {
     let mut stream = tokio::net::TcpStream::connect(config.client_listen[0]).await.expect("the node listens");
     let kind = if body.is_empty() { "" } else { "Content-Type: application/json\r\n" };
@@ -25,7 +26,7 @@ async fn ask(config: &Config, method: &str, path: &str, body: &str) -> (u16, Str
     (code, answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default())
 }
 
-/// A node as the first file of the instructions has it.
+/// Starts the first node, with only itself in the initial cluster.
 async fn first(dir: &Path) -> (Config, Node) {
     let mut config = config(dir, "node1");
     config.initial_cluster = vec![("node1".into(), config.peer_urls[0].clone())];
@@ -39,7 +40,7 @@ async fn first(dir: &Path) -> (Config, Node) {
     (config, node)
 }
 
-/// `etcdctl member add`: the id, and the list to copy as etcdctl 2 prints it.
+/// Does what `etcdctl member add` does. Returns the new id, and the member list as etcdctl 2 prints it.
 async fn add(at: &Config, new: &Config) -> (String, Vec<(String, String)>) {
     let body = format!(r#"{{"peerURLs":["{}"]}}"#, new.peer_urls[0]);
     let (code, member) = ask(at, "POST", "/v2/members", &body).await;
@@ -79,7 +80,7 @@ async fn members_are_added_at_once_and_join_with_their_lists_and_ids() {
     put(node1.context(), "before", "1").await;
     assert_eq!(node1.context().raft.status().voters.len(), 1, "who has not started is not counted");
 
-    // The file is left at `new` on one of them.
+    // One node keeps the initial cluster state `new`, which must work too.
     (two.initial_cluster, two.initial_cluster_state) = (list2, ClusterState::New);
     (three.initial_cluster, three.initial_cluster_state) = (list3, ClusterState::Existing);
     let (node2, node3) = tokio::join!(Node::start(two.clone()), Node::start(three));
@@ -197,3 +198,5 @@ fn the_program_reads_the_files_and_the_environment_beats_them() {
     assert!(run(None).contains("--hold \"soon\""));
     assert!(run(Some("later")).contains("--hold \"later\""));
 }
+
+//~ ask>http_request refusals_are_etcds>v2_errors_match_etcd a_node_that_was_not_added_or_has_run_before_is_not_let_in>unknown_or_already_bootstrapped_member_is_rejected a_list_of_one_that_is_to_exist_has_nobody_to_ask>existing_state_without_other_members_fails the_program_reads_the_files_and_the_environment_beats_them>environment_overrides_the_environment_files

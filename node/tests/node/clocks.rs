@@ -1,4 +1,4 @@
-//! Clocks that were wrong for a moment, and what must not last after that.
+//! A clock that was briefly wrong must have no lasting effect.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::{
 
 const DAY_S: u64 = 24 * 3_600;
 
-/// What a node is given by a clock that shows this.
+/// The credentials that a node would be issued at the time `now_s`.
 fn made_at(keyring: &Keyring, now_s: u64) -> Credentials {
     let (key, authority) = (
         rcgen::KeyPair::generate().expect("the test can be set up"),
@@ -38,7 +38,8 @@ fn is_valid_now(context: &Context) -> bool {
     credentials.validity().holds(now_ms() / 1_000)
 }
 
-/// A clock was 80 days ahead for five seconds at a start: the certificate made then was refused by all for months.
+/// Regression test: a node started with its clock 80 days ahead, and all other nodes rejected its certificate for
+/// months.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once() {
     let dir = tempfile::tempdir().unwrap();
@@ -53,7 +54,7 @@ async fn a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once
     node0.stop().await;
 }
 
-/// Nobody takes anybody's certificate, so that nobody hears by the usual way what the others' clocks show.
+/// All certificates have expired, so the nodes cannot compare their clocks over normal connections.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_that_was_off_until_all_certificates_had_ended_comes_back() {
     let dir = tempfile::tempdir().unwrap();
@@ -74,7 +75,7 @@ async fn a_cluster_that_was_off_until_all_certificates_had_ended_comes_back() {
     node0.stop().await;
 }
 
-/// One that was made for an hour would last for as long as the clock was ahead.
+/// A one-hour token from a clock that was ahead would otherwise stay valid for as long as the clock's error.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_of_the_future_lets_nobody_in() {
     let dir = tempfile::tempdir().unwrap();
@@ -93,3 +94,5 @@ async fn a_token_of_the_future_lets_nobody_in() {
     assert!(text.contains("in the future") && text.contains("radioctl token create"), "{text}");
     node.stop().await;
 }
+
+//~ made_at>issued_at a_certificate_of_the_future_is_taken_by_the_others_and_replaced_at_once>future_certificate_is_accepted_and_replaced_at_once a_cluster_that_was_off_until_all_certificates_had_ended_comes_back>cluster_recovers_after_all_certificates_expired a_token_of_the_future_lets_nobody_in>token_from_the_future_is_rejected

@@ -37,7 +37,7 @@ async fn writes_and_reads_work_on_any_node() {
         context.raft.barrier().await.expect("a majority is there");
         assert!((0..3).all(|other| get(context, &format!("key{other}")).is_some()), "a read after a barrier is whole");
     }
-    // A refusal of the leader's machine is the same on the follower that asked.
+    // A follower returns the error of the leader's state machine unchanged.
     let follower = cluster.context(cluster.follower().await);
     let error = follower.raft.propose(Command::LeaseRevoke { id: 12_345 }).await.unwrap_err();
     assert_eq!(error.to_string(), "etcdserver: requested lease not found");
@@ -132,8 +132,9 @@ async fn a_node_holds_its_lease_and_lets_go_of_it_when_it_stops() {
     cluster.shutdown().await;
 }
 
-/// Each node gave its lease up when it had not been kept alive for its time, though nobody could revoke it, and all sources claimed
-/// their mounts anew when there was a leader again.
+/// Regression test: nodes dropped their leases after one TTL without a leader, although nothing could have revoked
+/// them.
+/// All sources then had to claim their mounts again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_keeps_its_lease_while_nobody_leads() {
     let mut cluster = Cluster::start(2).await;
@@ -141,7 +142,7 @@ async fn a_node_keeps_its_lease_while_nobody_leads() {
     let mut leases = cluster.context(0).raft.watch_node_lease();
     leases.mark_unchanged();
     cluster.stop(1).await;
-    // Its time, and some more.
+    // Longer than the lease's TTL.
     let lost = tokio::time::timeout(Duration::from_secs(12), leases.changed()).await;
     assert!(lost.is_err() && cluster.context(0).raft.barrier().await.is_err());
     cluster.restart(1).await;
@@ -248,3 +249,5 @@ async fn urgent_calls_go_over_a_line_which_is_opened_again_and_refusals_say_who_
     }
     cluster.shutdown().await;
 }
+
+//~ told>is_updated a_cluster_of_one_comes_back_with_all_it_had>single_node_keeps_its_data_across_a_restart when_the_leader_stops_writes_go_on_and_it_catches_up_later>writes_continue_without_the_leader_and_it_catches_up without_a_majority_changes_are_refused_and_reads_of_the_view_go_on>minority_rejects_changes_and_still_serves_its_view a_node_that_comes_back_with_another_address_tells_the_others_itself>node_publishes_its_new_address_after_a_restart a_node_holds_its_lease_and_lets_go_of_it_when_it_stops>node_holds_a_lease_and_revokes_it_on_shutdown a_node_keeps_its_lease_while_nobody_leads>node_keeps_its_lease_while_there_is_no_leader a_lease_that_nobody_keeps_is_revoked_by_the_leader>leader_revokes_an_expired_lease all_nodes_hear_each_other>all_nodes_receive_each_others_load_reports a_leader_that_is_stopped_hands_over_and_writes_hardly_wait>leader_hands_over_on_shutdown urgent_calls_go_over_a_line_which_is_opened_again_and_refusals_say_who_leads>urgent_stream_reconnects_and_errors_name_the_leader

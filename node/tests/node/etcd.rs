@@ -1,4 +1,4 @@
-//! etcd's API, by its generated clients.
+//! Tests the etcd API with generated gRPC clients.
 
 mod auth;
 mod cluster;
@@ -65,13 +65,13 @@ fn range(key: &str, end: &str) -> RangeRequest {
     RangeRequest { key: bytes(key), range_end: bytes(end), ..RangeRequest::default() }
 }
 
-/// What a client sees of a failure: the code, and the text that it tells errors apart by.
+/// The code and the message of an expected error. Clients identify etcd's errors by their message.
 fn seen<T: std::fmt::Debug>(result: Result<T, Status>) -> (Code, String) {
     let status = result.expect_err("it is refused");
     (status.code(), status.message().to_owned())
 }
 
-/// A stream of watches.
+/// A client's watch stream.
 struct Watching {
     requests: mpsc::Sender<WatchRequest>,
     answers: Streaming<WatchResponse>,
@@ -82,7 +82,7 @@ impl Watching {
         Self::open_with(cluster, index, Request::new).await
     }
 
-    /// The same, with what `change` adds to the call.
+    /// Like `open`, but `change` builds the request, for example to add a token.
     async fn open_with(
         cluster: &Cluster,
         index: usize,
@@ -108,7 +108,7 @@ impl Watching {
         answer.expect("the stream does not break").expect("the stream does not end")
     }
 
-    /// Creates a watch and takes the answer that says so.
+    /// Creates a watch, and returns the confirmation.
     async fn create(&mut self, request: WatchCreateRequest) -> WatchResponse {
         self.ask(RequestUnion::CreateRequest(request)).await;
         let answer = self.next().await;
@@ -116,7 +116,7 @@ impl Watching {
         answer
     }
 
-    /// Mod revisions, types (0 put, 1 delete), and values of the next events, as many as told.
+    /// Reads at least `count` events as mod revision, type (0 for put, 1 for delete) and value.
     async fn events(&mut self, count: usize) -> Vec<(i64, i32, String)> {
         let mut events = Vec::new();
         while events.len() < count {
@@ -135,3 +135,5 @@ impl Watching {
 fn watch(key: &str, end: &str, start_revision: i64) -> WatchCreateRequest {
     WatchCreateRequest { key: bytes(key), range_end: bytes(end), start_revision, ..WatchCreateRequest::default() }
 }
+
+//~ seen>error_of Watching>WatchStream ask>send ask_progress>request_progress answers>responses

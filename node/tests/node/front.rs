@@ -1,4 +1,4 @@
-//! Sources and listeners, as they speak on the wire.
+//! Tests the HTTP server with raw source and listener connections.
 
 use std::net::SocketAddr;
 
@@ -30,7 +30,7 @@ mod short;
 mod status;
 mod untrusted;
 
-/// A mount that was created, and how to log in there.
+/// The `Authorization` header value for a mount's source.
 struct Mounted {
     login: String,
 }
@@ -76,7 +76,7 @@ async fn head_of(stream: &mut TcpStream) -> String {
     read_to(stream, "\r\n\r\n").await
 }
 
-/// The whole answer.
+/// Sends a request and returns the whole response.
 async fn ask(context: &Context, request: &str) -> String {
     let mut stream = send(context, request).await;
     let mut text = Vec::new();
@@ -84,7 +84,7 @@ async fn ask(context: &Context, request: &str) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// A source that is on air. Streams of no known codec, so that each byte is named.
+/// Connects a source with an unknown content type, so that the node passes every byte through unchanged.
 async fn source(context: &Context, mounted: &Mounted, mount: &str, more: &str) -> TcpStream {
     let request = format!(
         "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {}\r\nContent-Type: application/x-test\r\n{more}\r\n",
@@ -100,7 +100,7 @@ fn mp3(mark: &str) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0xc4][..], &vec![0; 413 - mark.len()], mark.as_bytes()].concat()
 }
 
-/// The whole answer to a GET with the mount's password.
+/// Sends a GET with the mount's login, and returns the whole response.
 async fn ask_as(context: &Context, mounted: &Mounted, target: &str) -> String {
     ask(context, &format!("GET {target} HTTP/1.0\r\nAuthorization: {}\r\n\r\n", mounted.login)).await
 }
@@ -223,7 +223,7 @@ async fn a_title_set_at_any_node_is_heard_at_all() {
     let request = format!("SOURCE /live ICE/1.0\r\nAuthorization: {login}\r\nice-name: Test\r\n\r\n");
     let mut sender = send(cluster.context(0), &request).await;
     assert_eq!(head_of(&mut sender).await, "HTTP/1.0 200 OK\r\n\r\n");
-    // A frame of MPEG-1 layer III at 128 kbit/s and 44.1 kHz, silent, some seconds of it.
+    // About five seconds of silent MP3 frames at 128 kbit/s and 44.1 kHz.
     let mut frame = vec![0xff, 0xfb, 0x90, 0xc4];
     frame.resize(417, 0);
     let audio = frame.repeat(200);
@@ -297,7 +297,7 @@ async fn a_playlist_names_the_nodes() {
     cluster.shutdown().await;
 }
 
-/// ffmpeg says `audio/mpeg` of everything: such a source was on air, and heard by nobody.
+/// Regression test: ffmpeg declares every format as `audio/mpeg`. Such a source went on air, but no listener got audio.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_source_sends_counts_and_not_what_it_says() {
     let cluster = Cluster::start(2).await;
@@ -326,3 +326,5 @@ async fn what_a_source_sends_counts_and_not_what_it_says() {
     }
     cluster.shutdown().await;
 }
+
+//~ Mounted>MountLogin front#0>http_addr ask>round_trip ask_as>get_as page_says>wait_for_page a_source_on_one_node_is_heard_on_every_node>source_on_one_node_plays_on_every_node continue_and_chunks_are_undone>expect_continue_and_chunked_encoding_are_handled listeners_are_held_until_the_source_returns_and_let_go_when_it_does_not>listeners_are_held_for_a_returning_source_and_then_disconnected a_title_set_at_any_node_is_heard_at_all>title_set_at_any_node_reaches_all_nodes a_deleted_mount_lets_everybody_go>deleting_a_mount_disconnects_its_source_and_listeners what_a_source_sends_counts_and_not_what_it_says>detected_format_overrides_the_declared_content_type

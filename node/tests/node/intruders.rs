@@ -1,4 +1,4 @@
-//! Those who try to get in: without a certificate, with what another sent, with words in the wrong place.
+//! The peer port rejects callers without a certificate, replayed join requests, and requests beyond a member's rights.
 
 use autoradio_cluster::{
     peer::{Envelope, Reachability},
@@ -23,7 +23,7 @@ use tonic::{
 
 use crate::support::{config, eventually};
 
-/// TLS without a certificate.
+/// Performs a TLS handshake without a client certificate.
 async fn shake_hands(at: &Config, token: &JoinToken) -> std::io::Result<TlsStream<TcpStream>> {
     let verifier = JoinVerifier::new(token.ca_hash());
     let connector = tokio_rustls::TlsConnector::from(verifier.client_config());
@@ -32,7 +32,7 @@ async fn shake_hands(at: &Config, token: &JoinToken) -> std::io::Result<TlsStrea
     connector.connect(name, stream).await
 }
 
-/// A connection without a certificate, and what only its two ends know.
+/// Connects without a client certificate. Also returns the TLS exporter value, which only the two ends know.
 async fn connect(at: &Config, token: &JoinToken) -> (Channel, [u8; EXPORTER_BYTES]) {
     let stream = shake_hands(at, token).await.expect("the node shows its CA's certificate");
     let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
@@ -61,7 +61,7 @@ async fn first(dir: &std::path::Path) -> (Config, Node, JoinToken) {
     (config, node, token)
 }
 
-/// What an honest node would send over a connection with this exporter.
+/// A valid join request for the connection with this exporter value.
 fn request(cluster_id: u64, token: &JoinToken, key: &rcgen::KeyPair, exporter: &[u8; EXPORTER_BYTES]) -> JoinRequest {
     let peer_urls = vec!["https://127.0.0.1:9".to_owned()];
     let public_key = key.public_key_raw();
@@ -87,7 +87,7 @@ async fn what_one_sent_is_of_no_use_to_another() {
     let key = rcgen::KeyPair::generate().unwrap();
     let (mine, exporter) = connect(&config, &token).await;
     let heard = request(cluster_id, &token, &key, &exporter);
-    // Played back on another connection, before and after it did its work.
+    // Replay the request on another connection, before and after the original succeeds.
     let (theirs, other) = connect(&config, &token).await;
     assert_ne!(exporter, other);
     let mut theirs = JoinClient::new(theirs);
@@ -97,7 +97,8 @@ async fn what_one_sent_is_of_no_use_to_another() {
     let let_in = JoinClient::new(mine).join(heard.clone()).await.unwrap().into_inner();
     assert!(let_in.certificate.is_some());
     assert_eq!(theirs.join(heard.clone()).await.unwrap_err().code(), Code::PermissionDenied);
-    // Signed for this connection with the token, which is used: by another key, and with another's key.
+    // Requests signed for their own connection with the used token: first with a new key, then with the first node's
+    // public key.
     let thief = rcgen::KeyPair::generate().unwrap();
     let again = theirs.join(request(cluster_id, &token, &thief, &other)).await.unwrap_err();
     assert!(again.message().contains("was used"), "{again}");
@@ -126,7 +127,7 @@ async fn without_a_certificate_nothing_but_joining_is_answered() {
     for answer in [read, key, certificate, raft] {
         assert_eq!(answer.unwrap_err().code(), Code::Unauthenticated);
     }
-    // Asking to join without a token says how to get one.
+    // The error for a join without a token explains how to get one.
     let peer_urls = vec!["https://127.0.0.1:9".to_owned()];
     let bare = JoinRequest {
         name: "n1".into(),
@@ -145,7 +146,7 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
     let (config, node, token) = first(dir.path()).await;
     let context = node.context();
     let (cluster_id, node_id) = (context.raft.cluster_id(), context.raft.node_id());
-    // It was added, and has a certificate; it has not started, and does not vote.
+    // The member has joined and has a certificate, but has not started and is not a voter.
     let (channel, exporter) = connect(&config, &token).await;
     let key = rcgen::KeyPair::generate().unwrap();
     let reply = JoinClient::new(channel).join(request(cluster_id, &token, &key, &exporter)).await.unwrap().into_inner();
@@ -178,7 +179,8 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
     };
     let certify = peer.certify(for_another).await.unwrap_err();
     assert!(certify.code() == Code::PermissionDenied && certify.message().contains("has started"), "{certify}");
-    // Removed, it has its certificate still; nothing is answered to it, not even for a member that is about to start.
+    // A removed member still has its certificate, but gets nothing: not even a certificate for a member that is about
+    // to start.
     let add = MemberAdd { peer_urls: vec!["https://127.0.0.1:8".into()], ..MemberAdd::default() };
     let added = context.raft.propose(Command::MemberAdd(add)).await.unwrap().response;
     let autoradio_machine::Response::Member(announced) = added else { panic!("a member was added") };
@@ -196,7 +198,7 @@ async fn a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certifi
     node.stop().await;
 }
 
-/// 1,022 connections that showed no certificate closed port 2380 to the other nodes.
+/// Regression test: 1,022 connections without a certificate blocked port 2380 for the other nodes.
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_are_not_in_the_way_of_members() {
     const PLACES: usize = 1_024;
@@ -219,3 +221,5 @@ async fn strangers_are_not_in_the_way_of_members() {
     assert!(joined.expect("it is answered in time").unwrap().into_inner().certificate.is_some());
     node.stop().await;
 }
+
+//~ shake_hands>handshake heard>captured PLACES>CONNECTIONS_MAX what_one_sent_is_of_no_use_to_another>join_request_cannot_be_replayed without_a_certificate_nothing_but_joining_is_answered>only_join_is_served_without_a_certificate a_member_that_is_no_voter_does_not_get_the_cas_key_nor_anothers_certificate>non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate strangers_are_not_in_the_way_of_members>unauthenticated_connections_do_not_block_members

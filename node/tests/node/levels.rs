@@ -1,12 +1,12 @@
-//! Versions that meet in one cluster.
+//! Feature levels in a cluster of mixed versions.
 
 use autoradio_machine::{Level, Machine};
 use autoradio_node::daemon::{Node, Start};
 
 use crate::support::{Cluster, config, eventually, get, http_get, put};
 
-/// A command that one node does not know would stop it, with its streams; and where it knew a rule that the others do not, it
-/// would come to another state.
+/// An unknown command would stop a node and its streams, and a rule that only some nodes know would make their states
+/// diverge.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
     let next = Level::KNOWN.next();
@@ -30,7 +30,7 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
     let refused = Node::start_as(config(dir.path(), "n3"), join).await.err().expect("it is refused").to_string();
     assert!(refused.contains("too old"), "{refused}");
 
-    // Somebody puts the version before back on one that is a member.
+    // Downgrade one member to the previous version.
     cluster.stop(2).await;
     cluster.configs[2].level = Level::KNOWN;
     cluster.restart(2).await;
@@ -44,3 +44,5 @@ async fn the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so() {
     assert!(http_get(&cluster, 2, "/metrics").await.contains("200 OK"), "it lives on");
     cluster.shutdown().await;
 }
+
+//~ the_level_rises_with_the_last_member_and_who_is_too_old_is_told_so>level_rises_with_the_last_member_and_older_nodes_are_refused

@@ -1,4 +1,4 @@
-//! The daemon, whole: nodes in this process on loopback ports.
+//! Tests of the whole daemon, with nodes in this process on loopback ports.
 #![allow(missing_docs)]
 
 mod again;

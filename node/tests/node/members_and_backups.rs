@@ -1,4 +1,4 @@
-//! Leaving, removing, backing up, restoring, recovering: by the admin socket, as radioctl does.
+//! Leaving, removal, backup, restore and recovery, through the admin socket as radioctl uses it.
 
 use std::path::Path;
 
@@ -20,7 +20,7 @@ use crate::{
     support::{config, eventually, get, put},
 };
 
-/// Daemons with sockets, each with its node.
+/// Daemons with admin sockets.
 struct Daemons {
     dir: tempfile::TempDir,
     configs: Vec<Config>,
@@ -105,7 +105,7 @@ async fn a_node_that_is_removed_is_told_so_stops_and_can_join_anew() {
         (kept_aside(&all.configs[1].data_dir, "raft.removed-") == 1).then_some(())
     })
     .await;
-    // Under a new id, in the same daemon.
+    // The same daemon rejoins with a new id.
     let join = Start::Join(all.configs[0].peer_urls[0].clone());
     all.daemons[1].as_ref().unwrap().start(join).await.unwrap();
     let context = all.context(1);
@@ -118,7 +118,7 @@ async fn a_node_that_is_removed_is_told_so_stops_and_can_join_anew() {
 async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
     let mut all = Daemons::start(3).await;
     all.stop(2).await;
-    // The last of two that live is not given up for one that is dead; the dead one is.
+    // With one node dead, removing a live node is refused. Removing the dead one works.
     eventually("its silence is noticed", async || {
         let view = all.context(0).view.now();
         view.loads.values().any(|heard| heard.age_ms > 3_000).then_some(())
@@ -137,7 +137,7 @@ async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_leaves_and_the_others_go_on() {
     let all = Daemons::start(3).await;
-    // It leaves as soon as Raft has three voters, which the view may not show yet.
+    // Leave as soon as Raft has three voters, which the view may not show yet.
     let leader = eventually("there is a leader, and three voters", async || {
         let leads = |index: &usize| all.context(*index).raft.leads();
         (0..3).find(leads).filter(|index| all.context(*index).raft.status().voters.len() == 3)
@@ -251,7 +251,7 @@ async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
     assert_eq!(get(&context, "kept").as_deref(), Some("1"));
     put(&context, "after", "1").await;
     assert_eq!(kept_aside(&all.configs[2].data_dir, "raft.lost-"), 1);
-    // One of the old cluster comes back: it is of another, and stays out.
+    // A node of the old cluster restarts. Its cluster id differs, so it stays out.
     let daemon = Daemon::open(all.configs[0].clone()).await.unwrap();
     daemon.start(Start::Found).await.unwrap();
     all.daemons[0] = Some(daemon);
@@ -260,3 +260,5 @@ async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
     assert!(all.context(0).raft.barrier().await.is_err(), "it found nobody");
     all.shutdown().await;
 }
+
+//~ kept_aside>count_entries told>preview said>expected a_node_that_is_removed_is_told_so_stops_and_can_join_anew>removed_node_stops_and_can_rejoin a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back>node_removed_while_down_stops_when_it_returns a_node_leaves_and_the_others_go_on>cluster_continues_after_the_leader_leaves a_last_node_begins_a_new_cluster_with_what_it_has>last_node_recovers_into_a_new_cluster_with_its_data

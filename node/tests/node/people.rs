@@ -1,4 +1,4 @@
-//! Roles for people, the audit log, and who may open the admin socket.
+//! User roles, the audit log, and access to the admin socket.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -26,7 +26,7 @@ use tonic::{
 
 use crate::support::config;
 
-/// A daemon of one node, with a socket that other users could reach.
+/// A single node whose admin socket is in a world-readable folder.
 struct Station {
     daemon: Daemon,
     config: Config,
@@ -36,7 +36,7 @@ struct Station {
 impl Station {
     async fn start() -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
-        // The socket is what keeps others out, not its folder.
+        // Open the folder, so that only the socket's own permissions restrict access.
         let open = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(dir.path(), open).expect("the folder is ours");
         let mut config = config(dir.path(), "n0");
@@ -63,7 +63,7 @@ impl Station {
         PeopleClient::new(self.by_socket())
     }
 
-    /// Adds a user by the socket, and logs in by the port.
+    /// Adds a user through the admin socket, logs in through the client port, and returns the token.
     async fn person(&self, name: &str, role: &str, prefix: &str) -> String {
         let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
         let password = self.people().add_user(request).await.expect("the user is added").into_inner().password;
@@ -105,7 +105,7 @@ fn create(name: &str) -> CreateMountRequest {
 async fn owners_operators_and_viewers_may_what_they_may() {
     let station = Station::start().await;
     let mut root = AdminClient::new(station.by_socket());
-    // Before auth is enabled the port is everybody's, as etcd's.
+    // Until auth is enabled, the client port is open to everyone, as in etcd.
     AdminClient::new(station.by_port()).create_mount(create("/live")).await.unwrap();
     station.people().set_auth(SetAuthRequest { enabled: true }).await.unwrap();
     let owner = station.person("olga", "owner", "").await;
@@ -144,7 +144,7 @@ async fn owners_operators_and_viewers_may_what_they_may() {
     port.set_drained(with(&owner, SetDrainedRequest { drained: false, ..drain })).await.unwrap();
     port.delete_mount(with(&operator, DeleteMountRequest { name: "/dj/a".into() })).await.unwrap();
 
-    // The same roles hold for etcd's clients: there is one list.
+    // The same roles apply to etcd clients.
     let hashes = RangeRequest { key: "autoradio/mounts/live".into(), ..RangeRequest::default() };
     let mut kv = KvClient::new(station.by_port());
     assert_eq!(code(kv.range(with(&viewer, hashes.clone())).await), Code::PermissionDenied);
@@ -174,7 +174,7 @@ async fn users_and_the_audit_log_are_owners_matters() {
         listed.users.iter().map(|u| (u.name.as_str(), u.roles.join(","), u.prefixes.join(","))).collect();
     let wanted = [("dj", "operator", "/dj/"), ("olga", "owner", ""), ("root", "owner", ""), ("vera", "viewer", "")];
     assert_eq!(listed, wanted.map(|(name, role, prefix)| (name, role.to_owned(), prefix.to_owned())));
-    // A new password ends what was logged in with the old one; the socket needs neither.
+    // A new password invalidates the user's tokens.
     let renewed = people.reset_user_password(with(&owner, ResetUserPasswordRequest { name: "vera".into() })).await;
     assert_eq!(code(port.status(with(&viewer, StatusRequest {})).await), Code::Unauthenticated);
     let viewer = station.log_in("vera", renewed.unwrap().into_inner().password).await;
@@ -235,7 +235,7 @@ async fn the_audit_log_says_who_did_what_from_where() {
     station.stop().await;
 }
 
-/// The kernel keeps out who is neither the owner nor in the group.
+/// The kernel rejects users who neither own the socket nor are in its group.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unprivileged_user_is_refused_at_the_admin_socket() {
     if !rustix::process::geteuid().is_root() {
@@ -245,7 +245,7 @@ async fn an_unprivileged_user_is_refused_at_the_admin_socket() {
     let station = Station::start().await;
     let path = station.config.admin_socket.clone().unwrap();
     let as_nobody = |path: std::path::PathBuf| {
-        // A thread of its own: Linux' ids are threads', and this one's end with it.
+        // Use a separate thread, because Linux keeps user ids per thread.
         std::thread::spawn(move || {
             let (user, group) = (rustix::process::Uid::from_raw(65_534), rustix::process::Gid::from_raw(65_534));
             rustix::thread::set_thread_groups(&[]).expect("root may");
@@ -257,7 +257,7 @@ async fn an_unprivileged_user_is_refused_at_the_admin_socket() {
         .expect("the thread ends")
     };
     assert_eq!(as_nobody(path.clone()), Err(std::io::ErrorKind::PermissionDenied));
-    // It is the socket's mode that kept them out, and nothing else.
+    // Confirm that only the socket's mode caused the rejection.
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o666)).unwrap();
     assert_eq!(as_nobody(path), Ok(()));
     station.stop().await;
@@ -295,3 +295,5 @@ async fn radioctl_and_etcdctl_need_the_same_rights_for_a_mount() {
     }
     station.stop().await;
 }
+
+//~ owners_operators_and_viewers_may_what_they_may>owners_operators_and_viewers_have_their_roles_rights users_and_the_audit_log_are_owners_matters>only_owners_manage_users_and_read_the_audit_log the_audit_log_says_who_did_what_from_where>audit_log_records_user_action_and_address

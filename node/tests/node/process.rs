@@ -1,4 +1,4 @@
-//! The program itself, where it is about what a process has for itself: its standard output and error, and open files.
+//! Tests that need the daemon in its own process: standard output and error, signals, and open files.
 
 use std::{
     fs,
@@ -16,11 +16,11 @@ use tempfile::TempDir;
 
 use crate::support::{LIMIT, free_addr};
 
-/// A daemon that was started by `init`; killed when dropped.
+/// A daemon started with `init`. Dropping it kills the process.
 struct Daemon {
     child: Child,
     front: SocketAddr,
-    /// The front's, clients', peers' and DNS' ports.
+    /// The HTTP, client, peer and DNS ports.
     ports: [SocketAddr; 4],
     _dir: TempDir,
 }
@@ -44,12 +44,12 @@ fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
 }
 
 impl Daemon {
-    /// Starts it with so many open files, with what it says going there.
+    /// Starts the daemon with this open-file limit and these output streams.
     fn start(files: u64, output: impl Into<Stdio>, errors: impl Into<Stdio>) -> Self {
         Self::start_after(&format!("ulimit -n {files}"), output, errors)
     }
 
-    /// Starts it by a shell that does this first.
+    /// Starts the daemon from a shell that runs the command `first` beforehand.
     fn start_after(first: &str, output: impl Into<Stdio>, errors: impl Into<Stdio>) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
         let ports @ [front, clients, peers, dns] = [(); 4].map(|()| free_addr());
@@ -79,7 +79,7 @@ impl Daemon {
         daemon
     }
 
-    /// What the front answers within [`LIMIT`].
+    /// Sends a request to the HTTP port, and returns the response within [`TIMEOUT`].
     fn ask(&self, request: &str) -> io::Result<String> {
         let mut stream = TcpStream::connect_timeout(&self.front, LIMIT)?;
         stream.set_read_timeout(Some(LIMIT))?;
@@ -98,12 +98,12 @@ impl Daemon {
     }
 }
 
-/// A terminal that was stopped, or a log driver that hung, stopped the threads that wrote to it, and with them the audio.
+/// Regression test: a stopped terminal or a hung log driver blocked the threads that logged, and so stopped the audio.
 #[test]
 fn a_log_that_nobody_reads_stops_nothing() {
     let (mut reader, writer) = io::pipe().unwrap();
     let mut daemon = Daemon::start(4_000, writer.try_clone().unwrap(), writer);
-    // Each of these is a line; a pipe holds 64 KiB.
+    // Each refused request logs a line. A pipe holds 64 KiB.
     let refused = format!("PUT /{} HTTP/1.1\r\nHost: x\r\n\r\n", "x".repeat(100));
     for _ in 0..1_000 {
         assert!(daemon.ask(&refused).unwrap().starts_with("HTTP/1."));
@@ -117,7 +117,8 @@ fn a_log_that_nobody_reads_stops_nothing() {
     assert!(said.contains("created") && said.lines().filter(|line| line.contains("refused")).count() > 100, "{said}");
 }
 
-/// A terminal that was closed ended its daemon at once: its sources were cut, and the others had to miss their leader.
+/// Regression test: closing the terminal killed the daemon at once. Its sources were cut off, and the other nodes had
+/// to wait for an election.
 #[test]
 fn a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live() {
     let mut daemon = Daemon::start(4_000, Stdio::null(), Stdio::null());
@@ -134,7 +135,7 @@ fn a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live() {
     assert!(wait("it ends", || spared.child.try_wait().unwrap()).success());
 }
 
-/// Whoever opened connections enough took the descriptors that the next snapshot needed, which ended the node.
+/// Regression test: enough connections used up the descriptors that the next snapshot needed, which stopped the node.
 #[test]
 fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     const FILES: u64 = 900;
@@ -146,13 +147,13 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     assert!(status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE="), "{status}");
     let all: Vec<_> =
         (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, LIMIT).ok())).collect();
-    // As soon as it has accepted what it will.
+    // Wait until the number of open files stops growing.
     let mut before = 0;
     let open = wait("the ports are full", || {
         let now = daemon.open_files();
         let same = now == std::mem::replace(&mut before, now);
         sleep(Duration::from_millis(300));
-        // Who says nothing is accepted a second late.
+        // The node accepts a connection that sends nothing one second late.
         (same && now > 300).then_some(now)
     });
     assert!(open as u64 + 200 < FILES, "{open} of {FILES} are open");
@@ -165,7 +166,7 @@ fn full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied() {
     assert!(said.contains("the open-file limit is 900,"), "{said}");
 }
 
-/// What came out of a connection up to `end`.
+/// Reads until the text ends with `end`.
 fn read_to(stream: &mut TcpStream, end: &str) -> String {
     let (mut read, mut byte) = (Vec::new(), [0]);
     while !read.ends_with(end.as_bytes()) {
@@ -176,7 +177,8 @@ fn read_to(stream: &mut TcpStream, end: &str) -> String {
     String::from_utf8_lossy(&read).into_owned()
 }
 
-/// After a pause that was longer than its hold, a node let listeners go whose source had just come back.
+/// Regression test: after a pause longer than the hold time, a node disconnected listeners whose source had just
+/// returned.
 #[test]
 fn a_pause_of_the_process_is_nobodys_silence() {
     const HOLD: Duration = Duration::from_secs(6);
@@ -212,3 +214,5 @@ fn a_pause_of_the_process_is_nobodys_silence() {
     source.write_all(b"second;").unwrap();
     assert_eq!(read_to(&mut listener, "second;"), "second;");
 }
+
+//~ front>http ask>http_request said>logged a_log_that_nobody_reads_stops_nothing>unread_log_output_does_not_block_the_node a_terminal_that_closes_lets_a_node_end_well_and_nohup_lets_it_live>sighup_shuts_down_cleanly_unless_ignored full_ports_leave_the_node_its_own_files_and_it_says_what_it_was_denied>full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported a_pause_of_the_process_is_nobodys_silence>process_pause_does_not_count_towards_the_hold_time

@@ -1,4 +1,4 @@
-//! What all nodes share: decided when a cluster is founded, followed by all nodes while they run.
+//! Cluster settings: set when the cluster is created, and followed by all nodes at run time.
 
 use autoradio_machine::{Command, DeleteRequest, Setting};
 use autoradio_node::{config::Config, context::Context};
@@ -30,7 +30,8 @@ fn domain(context: &Context) -> String {
     context.view.now().settings.domain.clone()
 }
 
-/// `init --domain`, stop, `run`: there was no DNS, and `status` said healthy.
+/// Regression test: after `init --domain` and a restart with plain `run`, the node served no DNS but reported itself
+/// healthy.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
     let mut cluster = Cluster::start_with(2, |index, config| {
@@ -54,7 +55,7 @@ async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
         })
         .await;
     }
-    // While they run: another, none, and one again.
+    // Change the domain at run time: to another one, to none, and back.
     for (text, served) in [("new.test", Some("new.test.")), ("", None), ("radio.test", Some("radio.test."))] {
         put(cluster.context(0), "autoradio/cluster/domain", text).await;
         for (context, config) in cluster.running().zip(&cluster.configs) {
@@ -64,14 +65,14 @@ async fn every_node_serves_the_clusters_domain_whatever_its_options_say() {
             })
             .await;
         }
-        // The port is free while there is nothing to serve.
+        // Without a domain, the node releases the DNS port.
         let address = cluster.configs[1].dns_listen[0];
         assert!(served.is_some() || std::net::TcpListener::bind(address).is_ok(), "{text:?}");
     }
     cluster.shutdown().await;
 }
 
-/// A cluster that an earlier version founded has no settings, and nodes that are started with them.
+/// A cluster created by an earlier version has no stored settings. Its nodes get them as options.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_never_decided_is_written_once_by_a_leader_that_was_told() {
     let cluster = Cluster::start_with(1, |_, config| given(config, Setting::Domain, "radio.test")).await;
@@ -84,7 +85,7 @@ async fn what_was_never_decided_is_written_once_by_a_leader_that_was_told() {
     assert_eq!(context.raft.settings().domain, "radio.test", "until then its own options count");
     eventually("its options are the cluster's", async || get(context, key)).await;
     assert_eq!(get(context, "autoradio/cluster/autopilot"), None, "nobody said anything of it");
-    // What is decided stays, though the option says otherwise.
+    // A stored setting overrides the node's option.
     put(context, key, "").await;
     eventually("there is no domain", async || domain(context).is_empty().then_some(())).await;
     cluster.shutdown().await;
@@ -110,3 +111,5 @@ async fn a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_w
     eventually("it answers", async || answers(&cluster.configs[0], "radio.test.").await.then_some(())).await;
     cluster.shutdown().await;
 }
+
+//~ answers#0>resolves every_node_serves_the_clusters_domain_whatever_its_options_say>cluster_domain_overrides_each_nodes_options what_was_never_decided_is_written_once_by_a_leader_that_was_told>leader_stores_missing_settings_from_its_options_once a_node_that_cannot_answer_dns_is_named_with_who_has_the_port_and_does_when_it_can>dns_port_conflict_is_reported_and_dns_starts_when_it_is_free

@@ -1,4 +1,4 @@
-//! How nodes come to be: init and join by the admin socket, static bootstrap, refusals; and radioctl's service.
+//! Creating and joining clusters through the admin socket or by static bootstrap, and the admin service.
 
 use autoradio_node::{
     config::Config,
@@ -153,13 +153,13 @@ async fn a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped() {
     let mut config = config(dir.path(), "n0");
     config.admin_socket = Some(dir.path().join("n0.sock"));
     let daemon = Daemon::open(config.clone()).await.unwrap();
-    // By TLS it would be told at once that it needs a token.
+    // Use plain HTTP, because a TLS join would fail at once for lack of a token.
     let nobody = format!("http://{}", crate::support::free_addr());
     let joining = tokio::spawn({
         let daemon = daemon.clone();
         async move { daemon.start(Start::Join(nobody)).await }
     });
-    // Who asked meanwhile was advised to found a cluster.
+    // Regression check: during a join, the error used to advise running `init`.
     let asked = AdminClient::new(by_socket(&config)).status(StatusRequest {}).await.unwrap_err();
     assert!(asked.message().contains("try again in a moment") && !asked.message().contains("init"), "{asked}");
     tokio::time::timeout(crate::support::LIMIT, daemon.stop()).await.unwrap();
@@ -167,3 +167,5 @@ async fn a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped() {
     let error = given_up.unwrap_err();
     assert!(error.to_string().contains("was stopped"), "{error}");
 }
+
+//~ told>domain_setting a_daemon_that_waits_becomes_a_node_by_init_and_join>waiting_daemon_becomes_a_node_through_init_or_join a_list_given_to_all_makes_one_cluster>static_member_list_forms_one_cluster a_name_in_use_is_not_let_in>name_in_use_is_rejected a_daemon_that_joins_says_so_and_gives_it_up_when_it_is_stopped>joining_daemon_reports_it_and_aborts_on_shutdown

@@ -17,11 +17,12 @@ use autoradio_runtime::open_files::Places;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-/// How long anything is waited for: far more than it takes on a busy machine.
+/// The timeout of every wait. It is generous even for a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
-/// A free port on 127.0.0.1 that stays this process's, also while nothing listens there: it is below those that the system hands
-/// out, and tests tell each other of it by a socket's name.
+/// Reserves a free port on 127.0.0.1 for this process, even while nothing listens on it. The port is below the
+/// ephemeral
+/// range, and an abstract Unix socket marks it as taken for other test processes.
 pub(crate) fn free_addr() -> SocketAddr {
     use std::os::{linux::net::SocketAddrExt, unix::net as unix};
     let reserve = |port: u16| {
@@ -71,7 +72,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
     }
 }
 
-/// Waits until `check` gives something, and gives it; panics after [`LIMIT`].
+/// Polls until `check` returns a value, and returns that value. Panics after [`TIMEOUT`].
 pub(crate) async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + LIMIT;
     loop {
@@ -87,17 +88,17 @@ pub(crate) async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Op
 pub(crate) struct Cluster {
     pub(crate) configs: Vec<Config>,
     nodes: Vec<Option<Node>>,
-    // Last: removed when the nodes are gone.
+    // The last field, so that the folder is removed after the nodes are dropped.
     _dir: TempDir,
 }
 
 impl Cluster {
-    /// The first node made by `init`, the others joined; all voters.
+    /// Creates a cluster of `count` voters: the first node with `init`, the others with `join`.
     pub(crate) async fn start(count: usize) -> Self {
         Self::start_with(count, |_, _| {}).await
     }
 
-    /// The same, with each configuration changed first.
+    /// Like `start`, but calls `change` on each node's configuration first.
     pub(crate) async fn start_with(count: usize, change: impl Fn(usize, &mut Config)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
         let mut cluster = Self { configs: vec![], nodes: vec![], _dir: dir };
@@ -128,17 +129,17 @@ impl Cluster {
         })
     }
 
-    /// The contexts of the nodes that run.
+    /// The contexts of the running nodes.
     pub(crate) fn running(&self) -> impl Iterator<Item = &Context> {
         self.nodes.iter().flatten().map(Node::context)
     }
 
-    /// The context of a node that runs.
+    /// The context of a running node.
     pub(crate) fn context(&self, index: usize) -> &Context {
         self.nodes[index].as_ref().expect("the node runs").context()
     }
 
-    /// The index of the node that all running nodes agree leads.
+    /// Waits until all running nodes agree on a leader, and returns its index.
     pub(crate) async fn leader(&self) -> usize {
         let id = eventually("there is one leader", async || {
             let mut leaders: Vec<_> = self.running().map(|context| context.raft.status().leader).collect();
@@ -151,7 +152,7 @@ impl Cluster {
         self.nodes.iter().position(is_it).expect("the leader runs")
     }
 
-    /// A node that runs and does not lead.
+    /// The index of a running follower.
     pub(crate) async fn follower(&self) -> usize {
         let leader = self.leader().await;
         (0..self.nodes.len())
@@ -159,18 +160,17 @@ impl Cluster {
             .expect("there is a follower")
     }
 
-    /// Stops a node.
     pub(crate) async fn stop(&mut self, index: usize) {
         self.nodes[index].take().expect("the node runs").stop().await;
     }
 
-    /// Starts a node that was stopped, from its disk.
+    /// Restarts a stopped node from its data folder.
     pub(crate) async fn restart(&mut self, index: usize) {
         let node = Node::start(self.configs[index].clone()).await.expect("the node starts again");
         self.nodes[index] = Some(node);
     }
 
-    /// Stops all.
+    /// Stops all nodes.
     pub(crate) async fn shutdown(mut self) {
         for node in self.nodes.iter_mut().filter_map(Option::take) {
             node.stop().await;
@@ -178,20 +178,20 @@ impl Cluster {
     }
 }
 
-/// Writes a key by way of one node.
+/// Writes a key through one node.
 pub(crate) async fn put(context: &Context, key: &str, value: &str) {
     let request = PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() };
     context.raft.propose(Command::Put(request)).await.expect("the write is taken");
 }
 
-/// What one node has under a key, as it is.
+/// Reads a key from one node's local state, without a read barrier.
 pub(crate) fn get(context: &Context, key: &str) -> Option<String> {
     let request = RangeRequest { key: key.to_owned().into(), ..RangeRequest::default() };
     let found = context.raft.read(|machine| machine.range(&request)).expect("the newest revision can be read");
     found.kvs.first().map(|pair| String::from_utf8_lossy(&pair.value).into_owned())
 }
 
-/// What a node's client port answers to a GET by HTTP/1.1, head and body.
+/// Sends a GET to a node's client port, and returns the whole response.
 pub(crate) async fn http_get(cluster: &Cluster, index: usize, path: &str) -> String {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let mut stream =
@@ -202,3 +202,5 @@ pub(crate) async fn http_get(cluster: &Cluster, index: usize, path: &str) -> Str
     stream.read_to_string(&mut answer).await.expect("the answer is text");
     answer
 }
+
+//~ LIMIT>TIMEOUT is_whole>is_ready

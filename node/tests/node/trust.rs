@@ -1,4 +1,4 @@
-//! Trust between nodes: who gets in, and who does not.
+//! Authentication between nodes: join tokens, certificates, and the switch to TLS.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 
 use crate::support::{config, eventually, get, put};
 
-/// A node's configuration that is reached by TLS.
+/// The configuration of a node whose peer URL uses TLS.
 pub(crate) fn secure(dir: &Path, name: &str) -> Config {
     let mut config = config(dir, name);
     config.peer_urls[0] = config.peer_urls[0].replace("http://", "https://");
@@ -106,7 +106,7 @@ async fn each_token_that_is_no_good_has_its_own_words() {
     context.raft.propose(Command::Trust(revoke)).await.unwrap();
     let text = refusal(&one, &two, revoked).await;
     assert!(text.contains("was revoked"), "{text}");
-    // Without TLS, to a cluster that has it.
+    // A join without TLS is rejected by a cluster that uses TLS.
     let plain = Start::Join(one.peer_urls[0].replace("https", "http"));
     let text = Node::start_as(two.clone(), plain).await.err().unwrap().to_string();
     assert!(text.contains("requires TLS") && text.contains("radioctl token create"), "{text}");
@@ -132,7 +132,7 @@ async fn a_token_used_by_two_at_the_same_instant_lets_one_in() {
     node0.stop().await;
 }
 
-/// A call as `from`, with what a keyring shows.
+/// Calls the peer service as node `from`, with the keyring's certificate.
 async fn call(at: &Config, keyring: &Keyring, from: u64, cluster: u64, target: u64) -> Result<(), Status> {
     let url: PeerUrl = at.peer_urls[0].parse().expect("a peer URL");
     let meant = PeerName { cluster_id: cluster, node_id: target };
@@ -162,24 +162,24 @@ async fn nobody_calls_without_the_right_certificate() {
     let own: Arc<Authority> = context.peers.keyring().authority().expect("the first node has the CA's key");
     let name = |node_id| PeerName { cluster_id: cluster, node_id };
 
-    // The right one gets in, as the node that it is of, and as no other.
+    // A valid certificate is accepted only for the node that it names.
     let right = keyring(dir.path(), &own, name(7));
     assert!(call(&one, &right, 7, cluster, id).await.is_ok());
     let lie = call(&one, &right, id, cluster, id).await.unwrap_err();
     assert_eq!(lie.code(), Code::PermissionDenied, "{lie}");
     assert!(lie.message().contains("the certificate belongs to"), "{lie}");
 
-    // The other side must be the node that is meant.
+    // The client checks the server's node id too.
     let elsewhere = call(&one, &right, 7, cluster, 0xbeef).await.unwrap_err();
     assert!(format!("{elsewhere:?}").contains("was expected"), "{elsewhere:?}");
 
-    // Another CA with the same names: neither side believes the other.
+    // A certificate from another CA with the same names is rejected.
     let foreign = keyring(dir.path(), &Authority::create(cluster).unwrap(), name(7));
     let unknown = call(&one, &foreign, 7, cluster, id).await.unwrap_err();
     assert!(format!("{unknown:?}").contains("not issued by this cluster's CA"), "{unknown:?}");
-    // Of this CA, with the name of a node of another cluster: the CA gives none.
+    // The CA issues no certificate for a node of another cluster.
     assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFE).is_err());
-    // One that has ended.
+    // An expired certificate is not valid.
     let old = own.issue(name(7), right_key().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
     assert!(!old.validity.holds(now_ms() / 1_000));
 
@@ -204,7 +204,7 @@ async fn a_renewed_certificate_is_shown_to_new_connections_and_old_ones_go_on() 
     let two = secure(dir.path(), "n1");
     let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
     votes(&node1, 2).await;
-    // Two thirds of its life are over: it is renewed within a tick, by the node itself or by another.
+    // Install a certificate that is past two thirds of its life. The node or a voter renews it within one tick.
     let keyring = node1.context().peers.keyring();
     eventually("it has the CA's key", async || keyring.authority()).await;
     let (key, authority) = (right_key(), keyring.authority().unwrap());
@@ -225,7 +225,7 @@ async fn a_renewed_certificate_is_shown_to_new_connections_and_old_ones_go_on() 
     node0.stop().await;
 }
 
-/// Copies a folder, as an administrator does who makes a second machine from the first.
+/// Copies a data folder, as happens when an administrator clones a machine.
 fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder can be made");
     for entry in std::fs::read_dir(from).expect("the folder is there") {
@@ -263,7 +263,7 @@ async fn a_copied_data_folder_is_noticed_and_both_refuse() {
     node0.stop().await;
 }
 
-/// Writes by each node in turn until told to end; how many writes were taken.
+/// Writes through each node in turn until `stop` is cancelled. Returns the number of successful writes.
 async fn write_on(contexts: Vec<Context>, stop: tokio_util::sync::CancellationToken) -> usize {
     let mut written = 0;
     for context in contexts.iter().cycle() {
@@ -276,7 +276,7 @@ async fn write_on(contexts: Vec<Context>, stop: tokio_util::sync::CancellationTo
             value: value.into(),
             ..autoradio_machine::PutRequest::default()
         };
-        // A write may fall into an election, on a busy machine; what counts is that they go on.
+        // On a busy machine a write may hit an election. It only matters that writes continue.
         if context.raft.propose(Command::Put(put)).await.is_ok() {
             written += 1;
         }
@@ -303,7 +303,7 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     }
     stop.cancel();
     assert!(writer.await.unwrap() > 0, "writes went on");
-    // Plain connections are at an end; a node whose configuration still says http:// comes back by TLS.
+    // Plain connections are now refused. A node that is still configured with `http://` restarts with TLS.
     let plain = cluster.configs[0].peer_urls[0].clone();
     assert!(plain.starts_with("http://"));
     assert_ne!(autoradio_cluster::membership::probe(&plain).await, Some(true));
@@ -317,7 +317,7 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     at.peer_urls[0] = at.peer_urls[0].replace("http://", "https://");
     let fourth = secure(dir.path(), "n3");
     let node = join(&at, &fourth, token(cluster.context(1), MINUTE_MS).await).await.unwrap();
-    // It learns, since the number of voters stays odd.
+    // The fourth node is a learner, because the number of voters stays odd.
     let context = node.context();
     let learns = async || context.raft.status().learners.contains(&context.raft.node_id()).then_some(());
     eventually("it learns", learns).await;
@@ -325,3 +325,5 @@ async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
     node.stop().await;
     cluster.shutdown().await;
 }
+
+//~ told>reported votes>wait_for_voters each_token_that_is_no_good_has_its_own_words>each_kind_of_invalid_token_has_its_own_error a_token_used_by_two_at_the_same_instant_lets_one_in>token_used_concurrently_admits_one_node nobody_calls_without_the_right_certificate>peer_calls_need_the_right_certificate a_renewed_certificate_is_shown_to_new_connections_and_old_ones_go_on>certificate_is_renewed_without_breaking_connections a_copied_data_folder_is_noticed_and_both_refuse>copied_data_folder_is_detected_and_both_nodes_stop

@@ -1,4 +1,4 @@
-//! Restarts that no listener and no source notices.
+//! Restarts that keep all listeners and sources connected.
 
 use std::net::SocketAddr;
 
@@ -23,12 +23,12 @@ use service::Service;
 
 const SONG: &[u8] = include_bytes!("../../src/demo/assets/loop.opus");
 
-/// Ten seconds of MP3 whose frames say their numbers.
+/// Ten seconds of MP3 with a number in each frame.
 fn numbered_frames() -> Bytes {
     (0..400).flat_map(|number| [&b"\xff\xfb\x90\x00"[..], format!("{number:413}").as_bytes()].concat()).collect()
 }
 
-/// What is heard of an Ogg stream where nothing restarts: as it is, and by browsers.
+/// The bytes that ordinary players and browsers get from an Ogg stream if no node restarts.
 fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
     let (mut log, mut one) = (MountLog::new(LogLimits::default()), OneChain::default());
     let mut splicer = Splicer::new(1, "audio/ogg", &log);
@@ -53,7 +53,7 @@ async fn is_ok(stream: &mut TcpStream) -> bool {
     head[8..].starts_with(b" 200 ")
 }
 
-/// It sends its stream as one chunk, so that each restart is in the middle of one.
+/// A source that sends its whole stream as one HTTP chunk, so that every restart happens in the middle of a chunk.
 struct Source(TcpStream, Bytes);
 
 impl Source {
@@ -115,7 +115,8 @@ impl Listener {
     }
 }
 
-/// Tells all to restart at once, and starts each anew when all others that are to come have said that they wait for it.
+/// Signals all nodes to restart at once. Starts each exited node again once the remaining nodes report that they are
+/// waiting for it.
 async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
     let mut left: Vec<_> = (0..services.len()).collect();
     services.iter_mut().for_each(|service| assert!(!service.has_ended()));
@@ -164,7 +165,7 @@ async fn nobody_notices(nodes: usize) {
         kinds.map(|(mount, header, bytes)| Listener::start(service.front, mount, header, bytes.clone()))
     });
     let mut listeners = futures_util::future::join_all(all).await;
-    // Into the second song, whose pages browsers get rewritten.
+    // Advance into the second song, whose pages are rewritten for browsers.
     for source in &mut sources {
         source.send(source.1.len() * 3 / 5).await;
     }
@@ -178,7 +179,7 @@ async fn nobody_notices(nodes: usize) {
     for listener in &mut listeners {
         listener.hear(100).await;
     }
-    // A stop is none of that: nothing is stored, and nothing is kept open.
+    // A normal stop hands nothing over, and closes the connections.
     services[0].signal(Signal::TERM);
     eventually("it has ended", async || services[0].has_ended().then_some(())).await;
     assert!(services[0].stored.is_none());
@@ -194,3 +195,5 @@ async fn a_single_node_restarts_and_no_byte_is_lost_or_doubled() {
 async fn three_that_are_told_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled() {
     nobody_notices(3).await;
 }
+
+//~ hear>receive_until nobody_notices>assert_seamless_restart three_that_are_told_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled>three_nodes_signalled_at_once_restart_in_turn_and_no_byte_is_lost_or_doubled

@@ -1,7 +1,8 @@
-//! The watchdog, on processes that freeze on purpose: this program, started again with a word for what to do.
+//! Tests the watchdog on child processes that freeze on purpose. Each child is this test binary, run with a scenario
+//! name.
 //!
-//! A leader froze by one lock: it answered nothing any more on any port, SIGTERM did nothing, and it stayed so until somebody
-//! ended it by hand.
+//! The watchdog exists because one lock once froze a leader: it responded on no port, ignored SIGTERM, and had to be
+//! killed by hand.
 
 use std::{
     io::{BufRead, BufReader, Read},
@@ -16,17 +17,17 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::LIMIT;
 
-/// Names the process' part; without it there is none to play.
+/// The variable that names the child's scenario. It is unset in a normal test run.
 const PART: &str = "AUTORADIO_TEST_PART";
 
-/// Short, so that the tests are; the judge's own tests have the daemon's.
+/// Short timeouts, to keep the tests fast. The watchdog's unit tests use the daemon's real values.
 const PATIENCE: Patience =
     Patience { frozen: Duration::from_secs(2), computing: Duration::from_secs(60), ending: Duration::from_secs(2) };
 
-/// Longer than any patience.
+/// Longer than the `frozen` and `ending` timeouts.
 const LONG: Duration = Duration::from_secs(5);
 
-/// Not a test: what the others start.
+/// Not a test: the entry point of the child processes.
 #[test]
 fn the_process() {
     let Ok(part) = std::env::var(PART) else { return };
@@ -68,13 +69,13 @@ fn the_process() {
     drop(held);
 }
 
-/// A lock's guard that a closure may keep.
+/// Holds a lock through a handle that does not borrow the mutex.
 trait LockOwned {
     fn lock_owned(self) -> mpsc::Sender<()>;
 }
 
 impl LockOwned for Arc<Mutex<()>> {
-    /// A thread has the lock until the answer is dropped.
+    /// Starts a thread that holds the lock until the returned sender is dropped.
     fn lock_owned(self) -> mpsc::Sender<()> {
         let ((keeper, kept), (locked, is_locked)) = (mpsc::channel::<()>(), mpsc::channel());
         std::thread::spawn(move || {
@@ -109,7 +110,7 @@ fn start(part: &str, variables: &[(&str, &str)]) -> Child {
     child
 }
 
-/// Waits for its end, for a limited time; how it ended, and what it said.
+/// Waits for the child to exit, with a timeout. Returns its exit status and standard error.
 fn end(mut child: Child) -> (ExitStatus, String) {
     let began = Instant::now();
     while child.try_wait().expect("the test can be set up").is_none() {
@@ -197,3 +198,5 @@ fn systemd_hears_that_all_is_well_only_while_it_is() {
     let said = std::iter::from_fn(|| socket.recv(&mut [0; 64]).ok()).count();
     assert!(said <= 3, "it went on for {said} times");
 }
+
+//~ PATIENCE>TIMEOUTS PART>SCENARIO said>printed heard>expect_ping one_blocked_thread_ends_the_process_and_it_says_what_it_knows>blocked_thread_ends_the_process_with_diagnostics a_runtime_that_runs_nothing_ends_the_process>stalled_runtime_ends_the_process who_computes_or_was_stopped_is_not_frozen>busy_or_paused_process_is_not_frozen a_process_that_does_not_end_is_ended_and_at_once_when_asked_again>hung_shutdown_times_out_and_a_second_signal_ends_it_at_once systemd_hears_that_all_is_well_only_while_it_is>systemd_watchdog_is_pinged_only_while_healthy

@@ -84,3 +84,5 @@ fn a_leader_that_was_stopped_for_a_while_tells_nothing_old() {
 }
 
 //~ WORK>WORKLOAD_TIMEOUT
+
+//~ a_leader_that_was_stopped_for_a_while_tells_nothing_old>paused_leader_serves_no_stale_reads

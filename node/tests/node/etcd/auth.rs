@@ -31,7 +31,7 @@ pub(super) fn auth(cluster: &Cluster, index: usize) -> AuthClient<Channel> {
     AuthClient::new(channel(cluster, index))
 }
 
-/// A request with a token; none for an empty one.
+/// Builds a request that carries the token, unless the token is empty.
 pub(super) fn with<T>(token: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
     if !token.is_empty() {
@@ -59,7 +59,8 @@ pub(super) async fn grant(cluster: &Cluster, token: &str, kind: Type, key: &str,
     auth(cluster, 0).role_grant_permission(with(token, request)).await.expect("the permission is granted");
 }
 
-/// Users `root` and `u`; `u` reads and writes `[m, n)`, and reads `[r, s)`. Gives root's token and `u`'s.
+/// Starts a cluster with auth and the users `root` and `u`. `u` may read and write `[m, n)`, and read `[r, s)`. Returns
+/// both tokens.
 pub(super) async fn guarded(count: usize, ttl: Duration) -> (Cluster, String, String) {
     let cluster = Cluster::start_with(count, |_, config| config.auth_token_ttl = ttl).await;
     let mut client = auth(&cluster, 0);
@@ -92,7 +93,7 @@ async fn keys_are_guarded_at_every_node_by_tokens_of_any() {
         assert_eq!(seen(client.put(with(&user, put("r", ""))).await), owned(DENIED));
         let delete = DeleteRangeRequest { key: bytes("l"), range_end: bytes("n"), prev_kv: false };
         assert_eq!(seen(client.delete_range(with(&user, delete)).await), owned(DENIED));
-        // A transaction inside of one, which only reads (CVE-2026-33343).
+        // A nested read-only transaction is checked too (CVE-2026-33343).
         let op = |op| RequestOp { request: Some(op) };
         let spy =
             TxnRequest { success: vec![op(request_op::Request::RequestRange(range("z", "")))], ..Default::default() };
@@ -102,9 +103,9 @@ async fn keys_are_guarded_at_every_node_by_tokens_of_any() {
         bearer.metadata_mut().insert("authorization", format!("Bearer {user}").parse().unwrap());
         assert_eq!(client.range(bearer).await.unwrap().into_inner().count, 1);
     }
-    // Nodes and radioctl go on: claims and changes by the admin service need no user of etcd's.
+    // Internal writes, such as claims and the admin service's changes, need no etcd user.
     crate::support::put(cluster.context(1), "internal", "1").await;
-    // The keys of locks and elections are keys.
+    // Locks and elections need permissions for their keys.
     let lock = LockRequest { name: bytes("z"), lease: 0 };
     let denied = (Code::Unknown, "etcdserver: permission denied".to_owned());
     assert_eq!(seen(LockClient::new(channel(&cluster, 0)).lock(with(&user, lock)).await), denied);
@@ -117,7 +118,7 @@ async fn keys_are_guarded_at_every_node_by_tokens_of_any() {
     cluster.shutdown().await;
 }
 
-/// CVE-2026-73499: a watch up to an open end was let through with a permission for its first key.
+/// CVE-2026-73499: etcd allowed an open-ended watch if the user could read its first key.
 #[tokio::test(flavor = "multi_thread")]
 async fn cve_2026_73499_watches_are_guarded_with_their_open_ends() {
     let (cluster, root, user) = guarded(1, Duration::from_secs(300)).await;
@@ -139,7 +140,7 @@ async fn cve_2026_73499_watches_are_guarded_with_their_open_ends() {
     cluster.shutdown().await;
 }
 
-/// CVE-2026-33413: members, maintenance and leases were open to who had no permission.
+/// CVE-2026-33413: etcd served member, maintenance and lease calls without checking permissions.
 #[tokio::test(flavor = "multi_thread")]
 async fn cve_2026_33413_administration_takes_root() {
     let (cluster, root, user) = guarded(1, Duration::from_secs(300)).await;
@@ -163,7 +164,7 @@ async fn cve_2026_33413_administration_takes_root() {
     maintenance(&cluster, 0).status(with(&root, StatusRequest {})).await.unwrap();
     let grant = LeaseGrantRequest { ttl: 60, id: 5 };
     assert_eq!(seen(lease(&cluster, 0).lease_grant(grant).await), owned(NOBODY));
-    // One's own roles may be looked at.
+    // Users may read their own roles.
     let mut client = auth(&cluster, 0);
     let get = |name: &str| AuthUserGetRequest { name: name.into() };
     assert_eq!(client.user_get(with(&user, get("u"))).await.unwrap().into_inner().roles, ["mine"]);
@@ -175,7 +176,7 @@ async fn cve_2026_33413_administration_takes_root() {
     cluster.shutdown().await;
 }
 
-/// The keys of a lease told who had no permission to read them what others do.
+/// A lease's key list must not reveal keys that the user may not read.
 #[tokio::test(flavor = "multi_thread")]
 async fn leases_are_guarded_by_their_keys() {
     let (cluster, root, user) = guarded(1, Duration::from_secs(300)).await;
@@ -208,7 +209,7 @@ async fn tokens_end_with_the_password_and_the_user_and_revisions_that_move_are_t
     let wrong = |name: &str, password: &str| AuthenticateRequest { name: name.into(), password: password.into() };
     assert_eq!(seen(auth(&cluster, 1).authenticate(wrong("u", "no")).await), owned(FAILED));
     assert_eq!(seen(auth(&cluster, 1).authenticate(wrong("ghost", "no")).await), owned(FAILED));
-    // Roles that change while somebody writes: every write is judged by what is true then, and none is lost to that.
+    // Concurrent role changes must not make a permitted write fail.
     let writes = async {
         for n in 0..50 {
             kv(&cluster, 1).put(with(&user, put("m", &n.to_string()))).await.unwrap();
@@ -223,7 +224,7 @@ async fn tokens_end_with_the_password_and_the_user_and_revisions_that_move_are_t
     tokio::join!(writes, changes);
     let change = AuthUserChangePasswordRequest { name: "u".into(), password: "new".into(), ..Default::default() };
     auth(&cluster, 2).user_change_password(with(&root, change)).await.unwrap();
-    // Refused at once where it is applied; where it is not yet, by the entry.
+    // A node that has applied the change rejects the token at once. Otherwise the write fails when it is applied.
     for index in 0..3 {
         assert_eq!(seen(kv(&cluster, index).put(with(&user, put("m", ""))).await), owned(BAD_TOKEN));
     }
@@ -233,7 +234,7 @@ async fn tokens_end_with_the_password_and_the_user_and_revisions_that_move_are_t
     let delete = AuthUserDeleteRequest { name: "u".into() };
     auth(&cluster, 0).user_delete(with(&root, delete)).await.unwrap();
     assert_eq!(seen(kv(&cluster, 1).range(with(&user, range("m", ""))).await), owned(BAD_TOKEN));
-    // A user without a password has none to log in with.
+    // A user without a password cannot log in.
     let options = Some(UserAddOptions { no_password: true });
     let certified = AuthUserAddRequest { name: "c".into(), options, ..Default::default() };
     auth(&cluster, 0).user_add(with(&root, certified)).await.unwrap();
@@ -247,11 +248,11 @@ async fn tokens_that_are_not_used_end_and_use_at_any_node_keeps_them() {
     let (cluster, _, used) = guarded(3, ttl).await;
     let idle = token(&cluster, 1, "u", "upw").await;
     let follower = cluster.follower().await;
-    // Ended by the leader's clock, though it was never told of any use.
+    // The leader expires a token even if no node ever reported a use of it.
     eventually("the idle one has ended and the other lives", async || {
         let kept = kv(&cluster, follower).range(with(&used, range("m", ""))).await;
         assert!(kept.is_ok(), "one that is used lives: {kept:?}");
-        // To ask for one would be a use of it.
+        // Count the tokens in the state machine, because a request would renew the idle one.
         (cluster.context(follower).raft.read(|machine| machine.auth_tokens().count()) == 1).then_some(())
     })
     .await;
@@ -262,7 +263,7 @@ async fn tokens_that_are_not_used_end_and_use_at_any_node_keeps_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_name_of_a_certificate_is_a_users_and_v2_takes_basic() {
     let (cluster, _, user) = guarded(1, Duration::from_secs(300)).await;
-    // As the port's acceptor sets it.
+    // Set the common name as the TLS acceptor does.
     let mut extensions = axum::http::Extensions::new();
     extensions.insert(PeerCommonName("u".into()));
     let asker = autoradio_cluster::caller::Asker::from_parts(&extensions, &axum::http::HeaderMap::new());
@@ -272,7 +273,7 @@ async fn the_name_of_a_certificate_is_a_users_and_v2_takes_basic() {
     };
     raft.propose_as(&asker, write("m")).await.unwrap();
     assert!(raft.propose_as(&asker, write("z")).await.is_err());
-    // etcd's v2 members: 401 without, 200 and 401 for a user that is not root.
+    // The v2 members API needs a login to read, and root to make changes.
     let url = cluster.configs[0].client_urls[0].trim_start_matches("http://").to_owned();
     for (line, code) in [
         ("", "401"),
@@ -297,3 +298,5 @@ async fn ask(address: &str, request: &str) -> String {
     stream.read_to_end(&mut answer).await.expect("the answer is whole");
     String::from_utf8_lossy(&answer).into_owned()
 }
+
+//~ NOBODY>NO_USER guarded>cluster_with_auth ask>http_request keys_are_guarded_at_every_node_by_tokens_of_any>every_node_checks_key_permissions_with_tokens_from_any_node leases_are_guarded_by_their_keys>lease_calls_need_permissions_for_the_attached_keys tokens_end_with_the_password_and_the_user_and_revisions_that_move_are_tried_again>tokens_survive_role_changes_but_not_a_new_password_or_deletion tokens_that_are_not_used_end_and_use_at_any_node_keeps_them>idle_tokens_expire_and_use_at_any_node_renews_them the_name_of_a_certificate_is_a_users_and_v2_takes_basic>certificate_name_is_a_user_and_v2_accepts_basic_auth

@@ -22,7 +22,7 @@ async fn members_are_announced_changed_and_removed_and_writes_go_on() {
     let own_url = cluster.configs[0].peer_urls[0].clone();
     let mut ids = Vec::new();
     for url in ["http://127.0.0.1:1", "http://127.0.0.1:2"] {
-        // Two at once, none started: writes go on.
+        // Writes keep working with two added members that have not started.
         let added = client.member_add(add(url, false)).await.unwrap().into_inner();
         let member = added.member.unwrap();
         assert!(member.name.is_empty() && member.client_ur_ls.is_empty() && !member.is_learner);
@@ -94,7 +94,7 @@ async fn the_leader_can_be_removed_and_one_too_many_cannot() {
     eventually("it votes no more", async || (!raft.status().voters.contains(&id)).then_some(())).await;
     kv(&cluster, follower).put(put("after", "1")).await.unwrap();
     cluster.stop(leader).await;
-    // Of two, one dies: the other must not be removed, and the dead one may, when there is a majority again.
+    // One of the two remaining nodes dies. Removing the live one must be refused.
     let last = (0..3).find(|index| ![leader, follower].contains(index)).unwrap();
     let (dead, own) = (cluster.context(last).raft.node_id(), raft.node_id());
     cluster.stop(last).await;
@@ -107,3 +107,5 @@ async fn the_leader_can_be_removed_and_one_too_many_cannot() {
     assert_eq!(seen(members(&cluster, follower).member_remove(MemberRemoveRequest { id: own }).await), unhealthy);
     cluster.shutdown().await;
 }
+
+//~ members_are_announced_changed_and_removed_and_writes_go_on>members_are_added_updated_and_removed_while_writes_continue learners_are_few_and_promoted_only_when_they_are_in_sync>learners_are_limited_and_promoted_only_in_sync the_leader_can_be_removed_and_one_too_many_cannot>leader_can_be_removed_but_not_the_last_live_voter

@@ -1,4 +1,4 @@
-//! What one request may cost, and what never gets into the log.
+//! Expensive and unauthorized requests are rejected before they reach the Raft log.
 
 use std::time::Duration;
 
@@ -26,10 +26,11 @@ fn last_entry(cluster: &Cluster) -> u64 {
     cluster.context(0).raft.status().last_log_index
 }
 
-/// Requests of one kind: more than a node writes of its own accord meanwhile.
+/// The number of rejected requests. It exceeds the entries that a node appends by itself in that time.
 const MANY: u64 = 20;
 
-/// 612 KB of ranges beside one put took 6 GB on each node: three died, and died again when they read their logs.
+/// Regression test: a 612 KB transaction of ranges and one put needed 6 GB on each node. All three crashed, and crashed
+/// again on replay.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_of_endless_ranges_is_refused_before_it_is_in_the_log() {
     let cluster = Cluster::start(1).await;
@@ -58,7 +59,7 @@ async fn what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_e
         assert_eq!(seen(kv(&cluster, 1).put(with(&user, put("a", "1"))).await), owned(DENIED));
     }
     assert!(last_entry(&cluster) < before + MANY);
-    // Nodes that have not heard of a permission yet do not refuse for want of it.
+    // A node that has not yet applied a new permission must not reject the write.
     for index in 0..12 {
         let key = format!("new{index}");
         grant(&cluster, &root, Type::Readwrite, &key, "").await;
@@ -67,3 +68,5 @@ async fn what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_e
     }
     cluster.shutdown().await;
 }
+
+//~ a_transaction_of_endless_ranges_is_refused_before_it_is_in_the_log>oversized_transaction_never_reaches_the_log what_nobody_may_do_is_not_in_the_log_and_what_somebody_may_is_done_at_every_node>denied_writes_skip_the_log_and_new_permissions_apply_everywhere

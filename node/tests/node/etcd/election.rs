@@ -25,7 +25,7 @@ async fn grant(cluster: &Cluster, id: i64) {
     lease(cluster, 0).lease_grant(LeaseGrantRequest { ttl: 600, id }).await.expect("the lease is granted");
 }
 
-/// Campaigns in a task, and returns when the candidate's key is there.
+/// Campaigns in a task, and returns once the candidate's key exists.
 async fn campaign(
     cluster: &Cluster,
     index: usize,
@@ -84,7 +84,7 @@ async fn a_leader_that_resigns_is_followed_and_observers_see_both() {
     let refused = (Code::Unknown, "election: not leader".to_owned());
     assert_eq!(seen(elections(&cluster, 0).proclaim(proclaim).await), refused);
     elections(&cluster, 0).resign(resign).await.unwrap();
-    // Who leads campaigns again: it gets its new value at once.
+    // A second campaign by the leader updates its value at once.
     assert_eq!(elected(campaign(&cluster, 2, 0xb2, "two again").await).await, second);
     assert_eq!(observed(&mut early).await, "two again");
     cluster.shutdown().await;
@@ -108,7 +108,7 @@ async fn a_candidate_that_goes_or_loses_its_lease_is_passed_over() {
     gone.abort();
     eventually("its key is deleted", async || (count(&cluster, "e/3").await == 0).then_some(())).await;
     assert!(!last.is_finished());
-    // A leader whose lease ends is followed as one that resigns.
+    // The end of the leader's lease has the same effect as resigning.
     lease(&cluster, 0).lease_revoke(LeaseRevokeRequest { id: 1 }).await.unwrap();
     assert_eq!(elected(last).await.key, "e/4");
     assert_eq!(observed(&mut observer).await, "four");
@@ -125,7 +125,7 @@ async fn a_candidate_that_goes_or_loses_its_lease_is_passed_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_observer_that_reads_slowly_gets_all_that_was_proclaimed_in_order() {
-    // More than the hub and the connection hold.
+    // More than the watch hub and the connection can buffer.
     const PROCLAIMED: usize = 600;
     let cluster = Cluster::start(1).await;
     grant(&cluster, 1).await;
@@ -142,3 +142,5 @@ async fn an_observer_that_reads_slowly_gets_all_that_was_proclaimed_in_order() {
     }
     cluster.shutdown().await;
 }
+
+//~ asked>leader_request a_leader_that_resigns_is_followed_and_observers_see_both>next_candidate_follows_a_resigned_leader_and_observers_see_both a_candidate_that_goes_or_loses_its_lease_is_passed_over>candidate_that_disconnects_or_loses_its_lease_is_skipped an_observer_that_reads_slowly_gets_all_that_was_proclaimed_in_order>slow_observer_gets_every_proclamation_in_order

@@ -1,5 +1,5 @@
-//! Past faults of etcd (its robustness suite's table) that need whole nodes: restarts, changes of the leader, streams.
-//! Those of the state alone are in the machine's tests, those of a paused process in the system's.
+//! Bugs from the table of etcd's robustness suite that involve restarts, leader changes or streams. The state machine's
+//! tests cover those that only concern state, and the system tests cover paused processes.
 
 use std::sync::{
     Arc,
@@ -21,14 +21,14 @@ fn revision(header: Option<autoradio_proto::etcd::etcdserverpb::ResponseHeader>)
     header.expect("every answer has a header").revision
 }
 
-/// Puts until it is taken; the revision.
+/// Retries a put until it succeeds, and returns its revision.
 async fn put_at_last(client: &mut KvClient<Channel>, key: &str, value: &str) -> i64 {
     let mut client = client.clone();
     let taken = eventually("the write is taken", async || client.put(put(key, value)).await.ok()).await;
     revision(taken.into_inner().header)
 }
 
-/// Puts and compacts by way of one node until told to stop; the last revision that was acknowledged.
+/// Writes and compacts through one node until `stop` is set. Returns the last acknowledged revision.
 async fn write_and_compact(mut client: KvClient<Channel>, name: usize, stop: Arc<AtomicBool>) -> i64 {
     let mut last = 0;
     for round in 0.. {
@@ -40,14 +40,14 @@ async fn write_and_compact(mut client: KvClient<Channel>, name: usize, stop: Arc
         assert!(now > last, "{now} after {last}");
         last = now;
         if round % 20 == 19 {
-            // Another's compaction may have been further.
+            // This fails if another writer has already compacted further.
             let _refused = client.compact(CompactionRequest { revision: last - 5, physical: true }).await;
         }
     }
     last
 }
 
-/// etcd #13766 (under load), #17780 (in a compaction), #14370 (a node alone acknowledged before its disk had it).
+/// etcd #13766 (under load), #17780 (during compaction), #14370 (a single node acknowledged a write before syncing it).
 #[tokio::test(flavor = "multi_thread")]
 async fn the_revision_never_goes_back_over_restarts() {
     for count in [1, 3] {
@@ -126,7 +126,8 @@ async fn progress_is_never_ahead_of_events_under_load() {
     cluster.shutdown().await;
 }
 
-/// Takes answers until `last` was seen: events in order and none twice, headers never older than those before.
+/// Reads up to revision `last`. Asserts that events are in order without duplicates, and that header revisions never
+/// decrease.
 async fn in_order(watching: &mut Watching, after: &mut (i64, i64), last: i64) {
     while after.0 < last {
         let WatchResponse { header, events, canceled, .. } = watching.next().await;
@@ -142,7 +143,7 @@ async fn in_order(watching: &mut Watching, after: &mut (i64, i64), last: i64) {
     }
 }
 
-/// etcd #15271: after its node had been cut off and had got a snapshot, a watch began again from further back.
+/// etcd #15271: a watch repeated old events after its partitioned node had installed a snapshot.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_never_travels_back() {
     let mut cluster = Cluster::start(3).await;
@@ -153,7 +154,7 @@ async fn a_watch_never_travels_back() {
     let mut last = 0;
     for number in 0..10 {
         last = put_at_last(&mut client, "l", &number.to_string()).await;
-        // As when a snapshot has replaced the state.
+        // Notify the watch hub as if a snapshot had been installed.
         let context = cluster.context(follower);
         context.raft.read(|machine| context.etcd.watch_hub.restored(machine, 0));
     }
@@ -163,7 +164,7 @@ async fn a_watch_never_travels_back() {
         last = put_at_last(&mut client, "l", &number.to_string()).await;
     }
     in_order(&mut watching, &mut seen_until, last).await;
-    // A client that goes on at a node that was away, and does not know of all this yet.
+    // Resume the watch at a restarted node that has not caught up yet.
     cluster.restart(leader).await;
     let mut elsewhere = Watching::open(&cluster, leader).await;
     elsewhere.create(watch("l", "m", seen_until.0 + 1)).await;
@@ -178,7 +179,7 @@ fn op(request: Request) -> RequestOp {
     RequestOp { request: Some(request) }
 }
 
-/// etcd #17247: events of a transaction came twice.
+/// etcd #17247: a transaction's events were delivered twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_of_a_transaction_come_once_and_together() {
     let cluster = Cluster::start(1).await;
@@ -208,7 +209,7 @@ async fn events_of_a_transaction_come_once_and_together() {
     cluster.shutdown().await;
 }
 
-/// etcd #18089, #19179: the event of a delete was lost with the compaction at its own revision.
+/// etcd #18089, #19179: compacting at a delete's revision lost its event.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delete_is_still_seen_when_its_own_revision_is_compacted() {
     let mut cluster = Cluster::start(1).await;
@@ -251,7 +252,7 @@ async fn no_transaction_reads_what_is_compacted() {
     cluster.shutdown().await;
 }
 
-/// etcd #20221: a watch of the future was told older progress, and got older events when it went on elsewhere.
+/// etcd #20221: a watch on a future revision got an older progress notification, and then older events when it resumed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_of_the_future_hears_of_nothing_older() {
     let cluster = Cluster::start(3).await;
@@ -277,3 +278,5 @@ async fn a_watch_of_the_future_hears_of_nothing_older() {
     }
     cluster.shutdown().await;
 }
+
+//~ put_at_last>put_with_retries told>notifications a_watch_of_the_future_hears_of_nothing_older>watch_on_a_future_revision_gets_nothing_older

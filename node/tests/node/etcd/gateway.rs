@@ -136,3 +136,5 @@ async fn services_are_told_by_reflection() {
     assert!(matches!(found.message_response, Some(MessageResponse::FileDescriptorResponse(_))), "{found:?}");
     cluster.shutdown().await;
 }
+
+//~ errors_are_etcds>errors_match_etcd streams_are_lines>streams_are_json_lines services_are_told_by_reflection>reflection_lists_the_client_services

@@ -1,4 +1,4 @@
-//! HTTP/1.1 on the client port, by hand: what goes out is what is written here.
+//! A hand-written HTTP/1.1 client for the client port, so that tests control every byte.
 
 use std::net::SocketAddr;
 
@@ -10,10 +10,10 @@ use tokio::{
 
 use crate::support::LIMIT;
 
-/// An answer.
+/// An HTTP response.
 pub(super) struct Answer {
     pub(super) code: u16,
-    /// In lower case.
+    /// The status line and headers, in lower case.
     pub(super) head: String,
     pub(super) body: String,
 }
@@ -30,24 +30,24 @@ async fn send(at: SocketAddr, host: &str, method: &str, path: &str, headers: &st
     let head = format!(
         "{method} {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}"
     );
-    // A node that refuses may close before it has read all.
+    // A node may reject the request and close the connection before it has read everything.
     let _sent = stream.write_all(format!("{head}\r\n{body}").as_bytes()).await;
     stream
 }
 
-/// One request; headers with their ends of lines.
+/// Sends one request. Each line in `headers` must end with CRLF.
 pub(super) async fn request(at: SocketAddr, method: &str, path: &str, headers: &str, body: &str) -> Answer {
     answer(send(at, "x", method, path, headers, body).await).await
 }
 
-/// One GET that is sent to this name.
+/// Sends a GET with this `Host` header.
 pub(super) async fn get_of(at: SocketAddr, host: &str, path: &str, headers: &str) -> Answer {
     answer(send(at, host, "GET", path, headers, "").await).await
 }
 
 async fn answer(mut stream: TcpStream) -> Answer {
     let mut bytes = Vec::new();
-    // The end may be a reset where the node did not read all.
+    // The connection ends with a reset if the node did not read the whole request.
     let _end = timeout(LIMIT, stream.read_to_end(&mut bytes)).await.expect("it ends in time");
     let text = String::from_utf8(bytes).expect("answers are text");
     let (head, body) = text.split_once("\r\n\r\n").expect("an answer has a head");
@@ -55,12 +55,12 @@ async fn answer(mut stream: TcpStream) -> Answer {
     Answer { code, head: head.to_lowercase(), body: body.to_owned() }
 }
 
-/// A call of the gateway.
+/// Calls the JSON gateway.
 pub(super) async fn call(at: SocketAddr, path: &str, body: &str) -> Answer {
     request(at, "POST", path, "", body).await
 }
 
-/// The lines of an answer that does not end.
+/// The lines of a streaming response.
 pub(super) struct Lines {
     stream: BufReader<TcpStream>,
 }
@@ -70,7 +70,7 @@ impl Lines {
         Self { stream: BufReader::new(send(at, "x", "POST", path, "", body).await) }
     }
 
-    /// The next line that is JSON: heads and the sizes of chunks are left out.
+    /// The next JSON line, skipping headers and chunk sizes.
     pub(super) async fn next(&mut self) -> serde_json::Value {
         loop {
             let mut line = String::new();
@@ -82,3 +82,5 @@ impl Lines {
         }
     }
 }
+
+//~ Answer>HttpResponse get_of>get_with_host

@@ -140,7 +140,7 @@ async fn transactions_compare_nest_and_answer_in_order() {
     assert_eq!((third.kvs.len(), third.kvs[0].mod_revision), (1, revision));
     let failed = client.txn(request).await.unwrap().into_inner();
     assert!(!failed.succeeded && failed.header.unwrap().revision == revision + 1);
-    // Only reads: no revision, and no entry.
+    // A read-only transaction creates no revision and no log entry.
     let reads = TxnRequest { success: vec![op(Request::RequestRange(range("c", "")))], ..TxnRequest::default() };
     let read = client.txn(reads).await.unwrap().into_inner();
     assert!(read.succeeded && read.header.unwrap().revision == revision + 1);
@@ -162,3 +162,5 @@ async fn compaction_forgets_and_says_so() {
     assert_eq!(client.range(RangeRequest { revision, ..range("a", "") }).await.unwrap().into_inner().count, 1);
     cluster.shutdown().await;
 }
+
+//~ refusals_have_etcds_codes_and_texts>errors_have_etcds_codes_and_messages compaction_forgets_and_says_so>compacted_revisions_are_reported

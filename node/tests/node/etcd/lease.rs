@@ -57,3 +57,5 @@ async fn a_lease_that_runs_out_takes_its_keys_along_and_watches_see_it() {
     assert_eq!(events.iter().map(|event| event.1).collect::<Vec<_>>(), [0, 1]);
     cluster.shutdown().await;
 }
+
+//~ told>remaining leases_are_granted_kept_told_and_revoked_by_way_of_a_follower>leases_are_granted_renewed_queried_and_revoked_through_a_follower a_lease_that_runs_out_takes_its_keys_along_and_watches_see_it>expired_lease_deletes_its_keys_and_notifies_watches

@@ -1,4 +1,4 @@
-//! Bounds on the client port that clients of gRPC meet; those of connections are tested in `daemon/http`.
+//! The client port's limits on gRPC requests. The connection limits are tested in `daemon/http`.
 
 use autoradio_cluster::peer::endpoint;
 use autoradio_proto::etcd::etcdserverpb::{
@@ -41,7 +41,7 @@ async fn requests_are_bounded_in_etcds_words() {
     cluster.shutdown().await;
 }
 
-/// A thousand requests on one connection, for a megabyte each that was never read, kept gigabytes here.
+/// Regression test: a thousand unread responses of one megabyte each, on one connection, used gigabytes of memory.
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_that_nobody_reads_are_bounded_together() {
     let cluster = Cluster::start(1).await;
@@ -55,7 +55,7 @@ async fn answers_that_nobody_reads_are_bounded_together() {
             tokio::spawn(async move { deaf.range(range("large", "")).await.map(drop) })
         })
         .collect();
-    // More than what is left beside all that find room.
+    // Larger than the space that the unread responses leave in the budget.
     let swap = PutRequest { prev_kv: true, ..put("other", &"x".repeat(400_000)) };
     let refused = eventually("there is no room", async || kv(&cluster, 0).put(swap.clone()).await.err()).await;
     assert_eq!((refused.code(), refused.message()), (Code::Unavailable, "etcdserver: request timed out"));
@@ -66,7 +66,7 @@ async fn answers_that_nobody_reads_are_bounded_together() {
     cluster.shutdown().await;
 }
 
-/// Read apart, and encoded there: a client must not see which way its answer came.
+/// Large reads are executed and encoded on a separate path. Clients must see no difference.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_takes_long_to_read_is_answered_as_what_does_not() {
     let cluster = Cluster::start(1).await;
@@ -91,7 +91,7 @@ async fn what_takes_long_to_read_is_answered_as_what_does_not() {
     let refused = client.range(RangeRequest { revision: 99_999, ..range("k", "l") }).await;
     assert_eq!(seen(refused).0, Code::OutOfRange);
 
-    // As JSON a part of it at a time, since that takes many times as much.
+    // The JSON gateway has a lower limit, because JSON needs many times more memory.
     for some in 0..17 {
         client.put(put(&format!("large{some}"), &"x".repeat(1 << 20))).await.unwrap();
     }
@@ -129,3 +129,5 @@ async fn watches_of_a_stream_are_bounded() {
     asking.await.unwrap();
     cluster.shutdown().await;
 }
+
+//~ deaf>stalled requests_are_bounded_in_etcds_words>oversized_requests_get_etcds_errors answers_that_nobody_reads_are_bounded_together>unread_responses_share_a_memory_budget what_takes_long_to_read_is_answered_as_what_does_not>large_reads_return_the_same_results_as_small_ones

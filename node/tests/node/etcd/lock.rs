@@ -24,7 +24,7 @@ async fn grant(cluster: &Cluster, id: i64) {
     lease(cluster, 0).lease_grant(LeaseGrantRequest { ttl: 600, id }).await.expect("the lease is granted");
 }
 
-/// Asks for a lock in a task, and returns when the contender's key is there.
+/// Requests the lock in a task, and returns once the contender's key exists.
 async fn contend(cluster: &Cluster, index: usize, id: i64) -> JoinHandle<Result<Response<LockResponse>, Status>> {
     let mut client = locks(cluster, index);
     let waiting = tokio::spawn(async move { client.lock(lock("l", id)).await });
@@ -44,7 +44,7 @@ async fn contenders_get_a_lock_in_turn_at_any_node() {
     }
     let held = locks(&cluster, 0).lock(lock("l", 0xa1)).await.unwrap().into_inner();
     assert_eq!(held.key, "l/a1");
-    // Who holds it already gets it at once.
+    // The current holder gets the lock again at once.
     assert_eq!(locks(&cluster, 1).lock(lock("l", 0xa1)).await.unwrap().into_inner().key, held.key);
     let second = contend(&cluster, 1, 0xa2).await;
     let third = contend(&cluster, 2, 0xa3).await;
@@ -55,11 +55,11 @@ async fn contenders_get_a_lock_in_turn_at_any_node() {
     assert_eq!(second.key, "l/a2");
     assert!(second.header.unwrap().revision > held.header.unwrap().revision);
     assert!(!third.is_finished());
-    // A holder's lease that ends passes the lock on, too.
+    // The end of the holder's lease also passes the lock on.
     lease(&cluster, 0).lease_revoke(LeaseRevokeRequest { id: 0xa2 }).await.unwrap();
     let third = timeout(LIMIT, third).await.unwrap().unwrap().unwrap().into_inner();
     assert_eq!(third.key, "l/a3");
-    // A key that there is not.
+    // Unlocking a missing key succeeds.
     locks(&cluster, 0).unlock(UnlockRequest { key: bytes("l/ff") }).await.unwrap();
     cluster.shutdown().await;
 }
@@ -86,12 +86,12 @@ async fn a_contender_that_goes_or_loses_its_lease_leaves_the_queue() {
     assert_eq!(seen(locks(&cluster, 0).lock(lock("l", 99)).await), unknown);
     let keyless = (Code::Unknown, "etcdserver: key is not provided".to_owned());
     assert_eq!(seen(locks(&cluster, 0).unlock(UnlockRequest::default()).await), keyless);
-    // A client's deadline.
+    // A request that hits the client's deadline leaves the queue.
     let mut late = tonic::Request::new(lock("l", 3));
     late.set_timeout(Duration::from_millis(300));
     assert!(locks(&cluster, 0).lock(late).await.is_err());
     eventually("its key is deleted", async || (count(&cluster, "l/3").await == 0).then_some(())).await;
-    // Without a lease it gets one.
+    // A request without a lease is given one.
     let own = locks(&cluster, 0).lock(lock("own", 0)).await.unwrap().into_inner().key;
     let id = std::str::from_utf8(&own).unwrap().strip_prefix("own/").unwrap();
     let ask = LeaseTimeToLiveRequest { id: i64::from_str_radix(id, 16).unwrap(), keys: true };
@@ -112,3 +112,5 @@ async fn a_node_that_stops_ends_its_waits() {
     assert_eq!(code, Code::Unavailable, "{text}");
     cluster.shutdown().await;
 }
+
+//~ told>remaining a_contender_that_goes_or_loses_its_lease_leaves_the_queue>contender_that_disconnects_or_loses_its_lease_leaves_the_queue a_node_that_stops_ends_its_waits>shutdown_ends_pending_lock_requests

@@ -1,4 +1,4 @@
-//! Maintenance, Auth, health, and what is not there.
+//! The Maintenance and Health services, and Auth calls while auth is disabled.
 
 use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::Command;
@@ -95,7 +95,7 @@ async fn a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_key
     let raised = AlarmMember { member_id: member, alarm: AlarmType::Nospace.into() };
     let alarms = async |index, request| maintenance(&cluster, index).alarm(request).await.unwrap().into_inner().alarms;
     assert_eq!(alarms(1, AlarmRequest::default()).await, [raised]);
-    // By any member, and for everything that adds.
+    // Every member rejects every request that adds data.
     assert_eq!(seen(kv(&cluster, 1).put(put("b", "")).await), no_space);
     assert_eq!(seen(lease(&cluster, 1).lease_grant(LeaseGrantRequest { ttl: 10, id: 0 }).await), no_space);
     let status = maintenance(&cluster, 1).status(StatusRequest {}).await.unwrap().into_inner();
@@ -107,7 +107,7 @@ async fn a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_key
     let health = http_get(&cluster, 1, "/health").await;
     assert!(health.starts_with("HTTP/1.1 503") && health.contains("ALARM NOSPACE"), "{health}");
     assert!(http_get(&cluster, 1, "/health?exclude=NOSPACE").await.starts_with("HTTP/1.1 200"));
-    // A source can still come, a node start, and reads go on.
+    // Mounts, node leases and reads still work.
     let mount = r#"{"username":"source","password_hash":"$pbkdf2-sha256$i=1,l=32$c2FsdHNhbHRzYWx0$U6N4zi1ZdRFb4wC3QrUB+0ZfncoeTXGKW9dp1Z7lhLg"}"#;
     kv(&cluster, 1).put(put("autoradio/mounts/live.mp3", mount)).await.unwrap();
     cluster.context(1).raft.propose(Command::NodeLease { ttl_s: 10 }).await.unwrap();
@@ -146,7 +146,7 @@ async fn leadership_moves_to_the_member_that_is_named() {
     maintenance(&cluster, old).move_leader(MoveLeaderRequest { target_id }).await.unwrap();
     assert_eq!(cluster.leader().await, target);
     kv(&cluster, old).put(put("a", "1")).await.unwrap();
-    // To itself: done already, as in etcd.
+    // A move to the current leader succeeds, as in etcd.
     maintenance(&cluster, target).move_leader(MoveLeaderRequest { target_id }).await.unwrap();
     cluster.shutdown().await;
 }
@@ -165,3 +165,5 @@ async fn history_is_forgotten_by_itself() {
     assert_eq!(kv(&cluster, 0).range(range("a", "")).await.unwrap().into_inner().kvs[0].value, bytes("2"));
     cluster.shutdown().await;
 }
+
+//~ a_snapshot_comes_as_etcds_does_and_holds_everything>snapshot_is_streamed_in_etcds_format_and_is_complete what_is_not_there_says_so>disabled_auth_and_unknown_health_services_are_reported a_store_that_is_full_takes_deletes_compactions_and_the_clusters_own_keys>full_store_accepts_deletes_compactions_and_internal_keys while_the_corrupt_alarm_stands_clients_change_nothing>corrupt_alarm_blocks_client_writes history_is_forgotten_by_itself>history_is_compacted_automatically

@@ -29,7 +29,7 @@ async fn etcds_names_stand_beside_ours() {
     }
     let number = async |name: &str| read(name).await.parse::<u64>().expect("it is a number");
     assert!(number("etcd_mvcc_db_total_size_in_bytes").await > 0);
-    // What clients have.
+    // Only the clients' keys are counted.
     assert_eq!(number("etcd_debugging_mvcc_keys_total").await, 1);
     let applied = number("etcd_server_proposals_applied_total").await;
     assert!(applied > 0 && number("etcd_server_proposals_committed_total").await >= applied);
@@ -79,3 +79,5 @@ async fn without_a_majority_a_node_is_not_healthy_and_says_that_it_lives() {
     assert_eq!(request(at, "GET", "/health?serializable=true", "", "").await.code, 200);
     cluster.shutdown().await;
 }
+
+//~ etcds_names_stand_beside_ours>etcd_metrics_are_served_with_our_own pages_take_get_and_head_and_nothing_else>pages_accept_only_get_and_head without_a_majority_a_node_is_not_healthy_and_says_that_it_lives>minority_is_unhealthy_but_passes_the_serializable_check

@@ -1,5 +1,4 @@
-//! “Deleted, and logged out everywhere” holds for calls that are open: etcd asks for permissions when one begins, and never
-//! again.
+//! Revoking a user's access also ends that user's open calls. etcd itself only checks permissions when a call begins.
 
 use std::time::Duration;
 
@@ -36,11 +35,11 @@ async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
     let (cluster, root, user) = guarded(3, LONG).await;
     let mut both = watching(&cluster, 1, &user, "m", "").await;
     both.create(watch("r", "s", 0)).await;
-    // Another's role changes: it goes on.
+    // A change to another user does not affect the watch.
     auth(&cluster, 0).user_add(with(&root, add("v", "vpw"))).await.unwrap();
     kv(&cluster, 0).put(with(&root, put("m", "1"))).await.unwrap();
     assert_eq!(both.events(1).await[0].2, "1");
-    // One of two ranges is taken away. What is written after that is not told.
+    // Revoke one of the two ranges. Later writes to it must not be delivered.
     let revoke = AuthRoleRevokePermissionRequest { role: "mine".into(), key: bytes("m"), range_end: bytes("n") };
     auth(&cluster, 2).role_revoke_permission(with(&root, revoke)).await.unwrap();
     kv(&cluster, 2).put(with(&root, put("m", "secret"))).await.unwrap();
@@ -49,7 +48,7 @@ async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
     assert!(ended.canceled && !ended.created && ended.watch_id == 0, "{ended:?}");
     assert_eq!(ended.cancel_reason, REFUSED);
     assert_eq!(both.events(1).await[0].2, "2");
-    // A new password logs out everywhere.
+    // A password change invalidates the user's tokens on every node.
     let change = AuthUserChangePasswordRequest { name: "u".into(), password: "new".into(), ..Default::default() };
     auth(&cluster, 0).user_change_password(with(&root, change)).await.unwrap();
     kv(&cluster, 0).put(with(&root, put("r", "secret"))).await.unwrap();
@@ -57,7 +56,7 @@ async fn a_watch_ends_when_its_user_may_not_have_it_any_more() {
     assert_eq!((ended.canceled, ended.cancel_reason.as_str(), ended.events.len()), (true, GONE, 0));
     both.ask(RequestUnion::CreateRequest(watch("r", "", 0))).await;
     assert_eq!(both.next().await.cancel_reason, GONE, "nor is there another on the same stream");
-    // A deleted user's, from the past as well.
+    // Deleting a user ends that user's watches too.
     let user = token(&cluster, 0, "u", "new").await;
     let mut last = watching(&cluster, 2, &user, "r", "").await;
     auth(&cluster, 1).user_delete(with(&root, AuthUserDeleteRequest { name: "u".into() })).await.unwrap();
@@ -132,7 +131,7 @@ async fn a_snapshot_under_way_breaks_off() {
     auth(&cluster, 0).user_add(with(&root, add("keeper", "pw"))).await.unwrap();
     let give = AuthUserGrantRoleRequest { user: "keeper".into(), role: "root".into() };
     auth(&cluster, 0).user_grant_role(with(&root, give)).await.unwrap();
-    // More than waits on its way to a client that reads nothing.
+    // More data than the buffers hold, so that the transfer is still in progress.
     for key in 0..8 {
         let large = "x".repeat(1 << 20);
         kv(&cluster, 0).put(with(&root, put(&key.to_string(), &large))).await.unwrap();
@@ -151,3 +150,5 @@ async fn a_snapshot_under_way_breaks_off() {
     assert_eq!(seen(ended), (Code::Unauthenticated, "etcdserver: invalid auth token".to_owned()));
     cluster.shutdown().await;
 }
+
+//~ a_watch_ends_when_its_user_may_not_have_it_any_more>watch_ends_when_its_user_loses_access a_watch_of_nobodys_ends_when_auth_is_enabled>anonymous_watch_ends_when_auth_is_enabled who_waits_or_observes_is_told_that_he_may_not_any_more>waiting_and_observing_calls_end_when_access_is_revoked a_snapshot_under_way_breaks_off>snapshot_transfer_ends_when_its_user_is_deleted

@@ -1,5 +1,5 @@
-//! What web pages send. Any page could write to the store of the machine that it was looked at with: only the JSON gateway
-//! looked at where a request came from, and gRPC's paths took HTTP/1.1 of any type.
+//! Web pages must not reach the client port through a browser. Any page could once write to the local store, because
+//! only the JSON gateway checked the origin and the gRPC paths accepted HTTP/1.1 with any content type.
 
 use super::{
     http::{call, get_of, request},
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::support::Cluster;
 
-/// A put of `a`, framed as gRPC has it, which can be sent as text.
+/// A gRPC-framed put of `a` that a browser could send as text.
 const PUT: &str = "\0\0\0\0\u{6}\n\u{1}a\u{12}\u{1}1";
 const PUT_JSON: &str = r#"{"key":"YQ==","value":"MQ=="}"#;
 
@@ -53,3 +53,5 @@ async fn a_page_reads_nothing_though_its_name_leads_here() {
     }
     cluster.shutdown().await;
 }
+
+//~ a_page_writes_nothing_by_any_path_or_type>web_page_cannot_write_through_any_path_or_content_type a_page_reads_nothing_though_its_name_leads_here>web_page_cannot_read_through_dns_rebinding

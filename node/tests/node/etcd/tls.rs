@@ -1,4 +1,4 @@
-//! TLS on the client port: who is let in, and certificates that change.
+//! TLS on the client port: client authentication and certificate reloading.
 
 use std::{net::SocketAddr, path::Path, sync::Arc};
 
@@ -39,7 +39,7 @@ use super::{
 };
 use crate::support::{Cluster, LIMIT, config, eventually, free_addr};
 
-/// A CA.
+/// A test CA.
 struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
@@ -64,7 +64,7 @@ impl Authority {
         self.issuer.pem()
     }
 
-    /// A certificate for a server on 127.0.0.1 and for a client alike.
+    /// Issues a certificate that is valid for both a server on 127.0.0.1 and a client.
     fn pair(&self, name: &str) -> Pair {
         let mut params = CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");
         params.distinguished_name.push(DnType::CommonName, name);
@@ -74,13 +74,13 @@ impl Authority {
         Pair { cert: cert.pem(), key: key.serialize_pem() }
     }
 
-    /// A client that believes this CA, and presents a certificate or none.
+    /// A client that trusts this CA, with an optional client certificate.
     fn client(&self, own: Option<&Pair>) -> TlsConnector {
         client(self.issuer.der().clone(), own)
     }
 }
 
-/// A client that believes a CA, and presents a certificate or none.
+/// A client that trusts `ca`, with an optional client certificate.
 fn client(ca: CertificateDer<'static>, own: Option<&Pair>) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     roots.add(ca).expect("it is a CA");
@@ -105,7 +105,7 @@ impl Pair {
     }
 }
 
-/// The files of a node's TLS.
+/// The paths of a node's TLS files. Writes the CA certificate, if one is given.
 fn files(dir: &Path, ca: Option<&Authority>) -> TlsFiles {
     let trusted_ca = ca.map(|ca| {
         std::fs::write(dir.join("ca.pem"), ca.pem()).expect("the folder is there");
@@ -114,7 +114,7 @@ fn files(dir: &Path, ca: Option<&Authority>) -> TlsFiles {
     TlsFiles { cert: dir.join("cert.pem"), key: dir.join("key.pem"), trusted_ca }
 }
 
-/// A node with a plain listener and one with TLS, at the address that is returned.
+/// Starts a node with a plain listener and a TLS listener. Returns the TLS address.
 async fn served(files: TlsFiles) -> (Cluster, SocketAddr) {
     let at = free_addr();
     let cluster = Cluster::start_with(1, |_, config| {
@@ -134,7 +134,7 @@ async fn health(connector: &TlsConnector, at: SocketAddr) -> std::io::Result<Str
     speak(connector, at, "GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await
 }
 
-/// What a request by HTTP/1.1 is answered with. With TLS 1.3 a client hears only now that it was refused.
+/// Sends an HTTP/1.1 request and returns the response. With TLS 1.3, a rejected client only finds out when it reads.
 async fn speak(connector: &TlsConnector, at: SocketAddr, request: &str) -> std::io::Result<String> {
     let asked = async {
         let mut stream = shake(connector, at).await?;
@@ -184,12 +184,12 @@ async fn only_who_presents_a_certificate_of_the_ca_is_let_in() {
     timeout(LIMIT, plain.read_to_string(&mut answer)).await.unwrap().unwrap();
     assert!(answer.starts_with("HTTP/1.0 400") && answer.contains("HTTP request to an HTTPS server"), "{answer}");
 
-    // The other listener is as it was.
+    // The plain listener is not affected.
     super::kv(&cluster, 0).put(put("b", "2")).await.unwrap();
     cluster.shutdown().await;
 }
 
-/// The serial number that a server shows on a new connection.
+/// The certificate that the server presents on a new connection.
 async fn shown(connector: &TlsConnector, at: SocketAddr) -> Vec<u8> {
     let stream = shake(connector, at).await.expect("it is let in");
     stream.get_ref().1.peer_certificates().expect("a server shows one")[0].to_vec()
@@ -258,7 +258,7 @@ async fn without_files_it_is_the_clusters_ca() {
     node.stop().await;
 }
 
-/// Learners have not the CA's key: their listener waited for it for ever.
+/// Regression test: a learner does not have the CA's key, and its listener waited for that key forever.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_has_its_certificate_made_by_a_voter() {
     let (dir, at) = (tempfile::tempdir().unwrap(), free_addr());
@@ -293,7 +293,8 @@ async fn a_learner_has_its_certificate_made_by_a_voter() {
     }
 }
 
-/// Users `root` and `u`, of whom `u` has no password and writes `m`, made by the plain listener; then auth is on.
+/// Creates the users `root` and `u` through the plain listener, and enables auth. `u` has no password and may write
+/// `m`.
 async fn guard(cluster: &Cluster) {
     let mut client = auth(cluster, 0);
     client.user_add(add("root", "rootpw")).await.expect("it is taken");
@@ -310,8 +311,8 @@ async fn guard(cluster: &Cluster) {
     client.auth_enable(AuthEnableRequest {}).await.expect("it is taken");
 }
 
-/// `--client-cert-auth`, as etcd has it: the certificate's common name is the user, a token counts more, and for the
-/// gateway only a token counts.
+/// etcd's `--client-cert-auth`: the certificate's common name is the user, and a token takes precedence. The gateway
+/// only accepts tokens.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_common_name_of_a_certificate_is_the_user() {
     let (dir, ca) = (tempfile::tempdir().unwrap(), Authority::new("ours"));
@@ -336,7 +337,7 @@ async fn the_common_name_of_a_certificate_is_the_user() {
         assert_eq!((answer.created, answer.canceled), (true, denied));
     }
 
-    // A token is who it says, whatever the certificate says; and one that is not valid is nobody's.
+    // A token overrides the certificate. An invalid token does not fall back to the certificate.
     let root = token(&cluster, 0, "root", "rootpw").await;
     as_user("u").put(with(&root, put("z", "2"))).await.unwrap();
     assert_eq!(seen(as_user("root").put(with("made.up", put("z", "3"))).await), owned(BAD_TOKEN));
@@ -354,8 +355,10 @@ async fn the_common_name_of_a_certificate_is_the_user() {
         assert!(answer.starts_with("HTTP/1.1 200") && answer.contains(r#""count":"1""#), "{name}: {answer}");
     }
 
-    // One that is no user any more may do nothing.
+    // A deleted user's certificate grants nothing.
     auth(&cluster, 0).user_delete(with(&root, AuthUserDeleteRequest { name: "u".into() })).await.unwrap();
     assert_eq!(seen(as_user("u").put(put("m", "2")).await), owned(DENIED));
     cluster.shutdown().await;
 }
+
+//~ shake>handshake speak>http_request shown>server_certificate guard>enable_auth only_who_presents_a_certificate_of_the_ca_is_let_in>only_clients_with_a_certificate_from_the_ca_are_accepted without_files_it_is_the_clusters_ca>cluster_ca_is_used_without_certificate_files

@@ -1,4 +1,4 @@
-//! Simple tokens: where they are valid, for how long, and through the gateway.
+//! Auth tokens: validity across nodes, expiry, and use with the gateway.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::support::{Cluster, eventually};
 
-/// How many tokens a node knows.
+/// The number of tokens in a node's state machine.
 fn known(cluster: &Cluster, index: usize) -> usize {
     cluster.context(index).raft.read(|machine| machine.auth_tokens().count())
 }
@@ -29,7 +29,7 @@ async fn tokens_outlive_the_leader_and_are_valid_at_a_node_that_was_away() {
             eventually("it is taken where another leads", async || {
                 match client.put(with(token, put("m", "1"))).await {
                     Ok(_) => Some(()),
-                    // None leads yet: nothing but that may be said.
+                    // The only acceptable error is that there is no leader yet.
                     Err(status) => {
                         assert!(matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded), "{status:?}");
                         None
@@ -39,7 +39,7 @@ async fn tokens_outlive_the_leader_and_are_valid_at_a_node_that_was_away() {
             .await;
         }
     }
-    // Given out while it was away.
+    // This token is issued while the old leader is down.
     tokens.push(token(&cluster, rest[0], "u", "upw").await);
     cluster.restart(leader).await;
     for token in &tokens {
@@ -59,7 +59,7 @@ async fn a_new_leader_ends_tokens_that_are_not_used() {
     let leader = cluster.leader().await;
     let other = cluster.follower().await;
     cluster.stop(leader).await;
-    // To ask for one would be a use of it.
+    // Count the tokens in the state machine, because a request would renew its token.
     eventually("all have ended", async || (known(&cluster, other) == 0).then_some(())).await;
     assert_eq!(seen(kv(&cluster, other).range(with(&user, range("m", ""))).await), owned(BAD_TOKEN));
     let fresh = token(&cluster, other, "u", "upw").await;
@@ -67,7 +67,7 @@ async fn a_new_leader_ends_tokens_that_are_not_used() {
     cluster.shutdown().await;
 }
 
-/// The code of HTTP, that of gRPC, and the text.
+/// The HTTP status, the gRPC code and the message of an error response.
 fn told(answer: &Answer) -> (u16, i64, String) {
     let json = answer.json();
     let code = json["code"].as_i64().expect("a refusal has a code");
@@ -84,7 +84,7 @@ async fn the_gateway_gives_out_tokens_and_takes_them_in_its_header() {
     let given = call(ports[0], "/v3/auth/authenticate", r#"{"name":"u","password":"upw"}"#).await;
     assert_eq!(given.code, 200, "{}", given.body);
     let token = given.json()["token"].as_str().expect("there is one").to_owned();
-    // m and z.
+    // The keys are `m` and `z`.
     let (mine, theirs) = (r#"{"key":"bQ==","value":"MQ=="}"#, r#"{"key":"eg==","value":"MQ=="}"#);
     for &at in &ports {
         let put = async |token: &str, body| {
@@ -100,8 +100,10 @@ async fn the_gateway_gives_out_tokens_and_takes_them_in_its_header() {
         assert_eq!(told(&put("", mine).await), (400, 3, "etcdserver: user name is empty".to_owned()));
         assert_eq!(put(&root, theirs).await.code, 200, "one that was got by gRPC");
     }
-    // And one that was got here, by gRPC.
+    // A token from the gateway also works with gRPC.
     let found = kv(&cluster, 1).range(with(&token, range("m", ""))).await.expect("it is valid").into_inner();
     assert_eq!(found.count, 1);
     cluster.shutdown().await;
 }
+
+//~ told>error_parts a_new_leader_ends_tokens_that_are_not_used>new_leader_expires_idle_tokens the_gateway_gives_out_tokens_and_takes_them_in_its_header>gateway_issues_tokens_and_accepts_them_in_a_header

@@ -34,7 +34,7 @@ async fn many_watches_on_a_stream_see_the_past_and_what_comes() {
     assert_eq!(watching.create(watch("w/", "w0", first)).await.watch_id, 0);
     let past = watching.events(3).await;
     assert_eq!(past, [(first, 0, "1".into()), (second, 0, "2".into()), (third, 1, String::new())]);
-    // Another that only wants deletes, with what was before; and one of another key.
+    // Add a watch for deletes with previous values, and a watch of another key.
     let filtered = WatchCreateRequest {
         filters: vec![FilterType::Noput.into()],
         prev_kv: true,
@@ -101,14 +101,14 @@ async fn a_watch_of_the_future_waits_for_it() {
     let mut future = None;
     for number in 2..=3 {
         let revision = put_one(&cluster, 0, "f", &number.to_string()).await;
-        // Earlier where the cluster's own keys were written in between.
+        // The revision is reached earlier if the cluster wrote its own keys in between.
         future = future.or_else(|| (revision >= now + 2).then(|| (revision, 0, number.to_string())));
     }
     assert_eq!(watching.events(1).await, [future.expect("two revisions have come")]);
     cluster.shutdown().await;
 }
 
-/// More than a stream's queue, the connection's window and the hub hold together.
+/// More events than a stream's queue, the connection's window and the watch hub can buffer together.
 const MANY: usize = 1_500;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -176,13 +176,13 @@ async fn who_asks_for_a_leader_is_told_when_there_is_none() {
     let mut request = tonic::Request::new(super::range("a", ""));
     request.metadata_mut().insert("hasleader", "true".parse().unwrap());
     assert_eq!(super::seen(kv(&cluster, last).range(request).await).1, "etcdserver: no leader");
-    // Who does not ask for one may read what this node has.
+    // Without `hasleader`, a client can still read the node's local state.
     let local = super::RangeRequest { serializable: true, ..super::range("a", "") };
     kv(&cluster, last).range(local).await.expect("serializable reads never leave the node");
     cluster.shutdown().await;
 }
 
-/// Watches that the fan-out is tried with, on so many streams.
+/// The number of watches in the fan-out test, and the number of streams that carry them.
 const WATCHERS: (usize, usize) = (1_000, 50);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,7 +221,7 @@ async fn compressed_requests_and_unknown_methods_are_refused() {
     cluster.shutdown().await;
 }
 
-/// A stream is not told of keys that none of its watches wants: it must not take itself for one that is far behind.
+/// A stream is not notified of unrelated keys, so an idle stream must not be treated as lagging behind the compaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_compacted() {
     let cluster = Cluster::start(1).await;
@@ -241,7 +241,7 @@ async fn a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_com
     cluster.shutdown().await;
 }
 
-/// The cluster's own keys are not everybody's.
+/// The cluster's own keys are only delivered to a watch that names their prefix.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_of_everything_does_not_tell_of_the_clusters_own_keys() {
     let cluster = Cluster::start(1).await;
@@ -257,3 +257,5 @@ async fn a_watch_of_everything_does_not_tell_of_the_clusters_own_keys() {
     assert_eq!(deleted.deleted, 1);
     cluster.shutdown().await;
 }
+
+//~ many_watches_on_a_stream_see_the_past_and_what_comes>watches_on_one_stream_get_past_and_new_events a_watch_of_the_future_waits_for_it>watch_on_a_future_revision_waits_for_it who_asks_for_a_leader_is_told_when_there_is_none>hasleader_calls_fail_without_a_leader a_thousand_watches_all_hear_of_a_change>thousand_watches_all_get_an_event a_watch_that_had_nothing_for_long_hears_the_next_event_whatever_was_compacted>idle_watch_gets_the_next_event_after_a_compaction a_watch_of_everything_does_not_tell_of_the_clusters_own_keys>watch_of_all_keys_omits_internal_keys

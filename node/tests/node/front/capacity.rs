@@ -17,7 +17,7 @@ async fn on_air(context: &Context) -> (TcpStream, String) {
     (sender, format!("/live.hls/{}.mp3", first_listed(context, "/live", "player 0").await))
 }
 
-/// Twelve listeners that come at once.
+/// Connects twelve listeners at once.
 async fn crowd(context: &Context) -> Vec<(TcpStream, String)> {
     join_all((0..12).map(|_| listener(context, "/live", ""))).await
 }
@@ -111,7 +111,7 @@ async fn one_address_cannot_take_the_last_quarter_of_the_bandwidth() {
     for _ in 0..14 {
         listeners.push(listener(context, "/live", "X-Forwarded-For: 192.0.2.1\r\n").await);
     }
-    // Nine while the player that read the first playlist still counts.
+    // Only nine fit if the player that fetched the first playlist is still counted.
     assert!((9..=10).contains(&count(&listeners, " 200 ")), "{listeners:?}");
     assert!(listener(context, "/live", "X-Forwarded-For: 192.0.2.2\r\n").await.1.contains(" 200 "));
     cluster.shutdown().await;

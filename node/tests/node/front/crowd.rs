@@ -1,8 +1,8 @@
-//! Many who come at once, or come to be in the way.
+//! Many listeners at once, and idle connections that use up the connection limit.
 
 use super::*;
 
-/// As many connections as the front has places for.
+/// The HTTP server's connection limit.
 const PLACES: usize = 2_048 + LISTENERS as usize;
 const LISTENERS: u32 = 4;
 
@@ -10,7 +10,7 @@ async fn crowded() -> Cluster {
     Cluster::start_with(1, |_, config| config.max_clients = LISTENERS).await
 }
 
-/// 3,048 connections that said nothing closed port 80 to everybody.
+/// Regression test: 3,048 idle connections blocked port 80 for everyone.
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_connections_are_in_nobodys_way() {
     let cluster = crowded().await;
@@ -22,7 +22,7 @@ async fn silent_connections_are_in_nobodys_way() {
     let mut silent = Vec::new();
     for number in 0..PLACES + 100 {
         let mut stream = TcpStream::connect(front(context)).await.expect("the front answers");
-        // Some have begun to say something.
+        // Half of the connections send an incomplete request.
         if number % 2 == 0 {
             stream.write_all(b"GET /live HTTP/1.1\r\n").await.expect("it is taken");
         }
@@ -33,7 +33,7 @@ async fn silent_connections_are_in_nobodys_way() {
     let other = create(context, "/other", MountSettings::default()).await;
     source(context, &other, "/other", "").await;
     assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
-    // Who was there before stays.
+    // Existing connections are not evicted.
     assert_eq!(read_to(&mut first, ";").await, "one;");
     assert_eq!(read_to(&mut second, ";").await, "one;");
     sender.write_all(b"two;").await.unwrap();
@@ -66,7 +66,7 @@ async fn as_many_listen_as_may_and_the_next_is_told_so() {
     cluster.shutdown().await;
 }
 
-/// Also after one of them has said something, for which it had a task again.
+/// This also holds after a listener has sent data, which gives it a task again for a moment.
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
     const MANY: usize = 300;
@@ -93,3 +93,5 @@ async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
     eventually("all have gone", async || (context.metrics.air.listeners.get() == 0).then_some(())).await;
     cluster.shutdown().await;
 }
+
+//~ PLACES>CONNECTIONS_MAX silent>idle silent_connections_are_in_nobodys_way>idle_connections_do_not_block_sources_or_listeners as_many_listen_as_may_and_the_next_is_told_so>listener_over_the_limit_is_refused_with_the_reason plain_listeners_have_no_tasks_and_each_hears_every_byte_once>plain_listeners_need_no_tasks_and_get_every_byte_once

@@ -1,11 +1,11 @@
-//! What encoders and automation really send.
+//! The behaviour of real encoders and automation systems.
 
 use super::*;
 
 const TITLE: &str = "/admin/metadata?mode=updinfo&mount=/live";
 const OPUS: &[u8] = include_bytes!("../../../src/demo/assets/loop.opus");
 
-/// Waits until this is the title in a node's log, after sound that ends so.
+/// Waits until the node's log has a frame that ends with `mark`, and the mount has this title.
 async fn is_titled(context: &Context, mark: &str, title: &str) {
     eventually(&format!("the title is {title:?}"), async || {
         let live = context.http.on_air.all().into_iter().next()?;
@@ -67,7 +67,7 @@ async fn a_title_waits_for_its_show_at_any_node_and_ends_with_it() {
     cluster.shutdown().await;
 }
 
-/// The listeners come while there are only headers, as for half a minute of lossless silence.
+/// The listeners connect while the log has only headers. With lossless silence, that can last half a minute.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
     let cluster = Cluster::start(1).await;
@@ -85,7 +85,7 @@ async fn a_title_reaches_players_of_ogg_and_browsers_get_one_stream() {
     sender.write_all(&OPUS[pages[2]..pages[4]]).await.unwrap();
     assert_eq!(read_to(&mut player, "TITLE=Fresh").await.matches("OpusHead").count(), 2);
     for mut stream in [browser, mplayer] {
-        // The page after the title has become two.
+        // The page after the title is split in two, which adds one page header.
         let mut heard = vec![0; pages[4] + 27];
         timeout(LIMIT, stream.read_exact(&mut heard)).await.unwrap().unwrap();
         assert_eq!(String::from_utf8_lossy(&heard).matches("OpusHead").count(), 1);
@@ -135,3 +135,5 @@ async fn who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on() {
     assert!(read_to(&mut browser, "bbb").await.ends_with("aaa") && read_to(&mut ffmpeg, "bbb").await.ends_with("bbb"));
     cluster.shutdown().await;
 }
+
+//~ is_titled>wait_for_title what_nobody_could_play_is_refused_with_the_reason>unplayable_format_is_refused_with_the_reason titles_within_the_sound_and_beside_it_are_read_in_the_mounts_charset>inline_and_admin_titles_use_the_mounts_charset a_title_waits_for_its_show_at_any_node_and_ends_with_it>title_waits_for_its_source_and_is_cleared_for_another a_title_reaches_players_of_ogg_and_browsers_get_one_stream>ogg_players_get_titles_and_browsers_get_one_chain a_mount_says_how_long_its_source_may_send_nothing_and_then_all_agree_that_it_is_gone>idle_source_times_out_and_all_pages_show_it who_cannot_follow_aac_at_another_rate_is_let_go_and_others_go_on>aac_rate_change_disconnects_only_players_that_cannot_follow

@@ -1,5 +1,5 @@
-//! HLS and the numbered stream, asked for at one node after the other. Frames play 26 ms: a node takes ten seconds of them at
-//! once, and the rest as they play.
+//! HLS and the numbered stream, fetched from different nodes. A frame lasts 26 ms. A node accepts ten seconds of frames
+//! at once, and the rest in real time.
 
 use super::{sender::frames, *};
 
@@ -7,7 +7,7 @@ fn numbers(body: &str) -> Vec<u32> {
     body.split('<').filter_map(|part| part.split_once('>')?.0.parse().ok()).collect()
 }
 
-/// Head and body.
+/// Sends a GET, and returns the response's head and body.
 pub(super) async fn get(context: &Context, target: &str, agent: &str) -> (String, String) {
     let answer = ask(context, &format!("GET {target} HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n")).await;
     answer.split_once("\r\n\r\n").map(|(head, body)| (head.to_owned(), body.to_owned())).expect("a head")
@@ -156,3 +156,5 @@ async fn who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there
     assert_eq!(context.metrics.air.listeners.get(), 5);
     cluster.shutdown().await;
 }
+
+//~ segments_are_the_same_everywhere_and_one_that_two_origins_made_is_waited_for>segments_are_identical_on_all_nodes_across_a_change_of_origin a_listener_counts_once_at_whichever_nodes_he_fetches_and_limits_and_kicks_hold_at_all>listener_counts_once_and_limits_and_kicks_apply_on_all_nodes variants_are_listed_and_a_sibling_in_aac_comes_and_goes_with_its_mount>variants_are_listed_and_the_aac_sibling_follows_its_mount who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there_are_places>repeated_segment_fetches_count_up_to_the_listener_limit

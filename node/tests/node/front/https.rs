@@ -1,4 +1,4 @@
-//! The front by TLS, with a certificate from files.
+//! HTTPS with a certificate from files.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -89,7 +89,7 @@ impl Station {
     }
 }
 
-/// All that comes, up to a `close_notify`.
+/// Reads the rest of the stream, which must end with a `close_notify`.
 async fn rest(mut stream: TlsStream<TcpStream>) -> String {
     let mut text = String::new();
     timeout(LIMIT, stream.read_to_string(&mut text)).await.expect("an end").expect("in order");
@@ -156,7 +156,7 @@ async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_en
     let (mut body, leaving) = (get("/live").await.into_body(), get("/live").await);
     drop(leaving);
     eventually("who left is not counted", async || (context.metrics.air.listeners.get() == 1).then_some(())).await;
-    // More than the windows of both sides.
+    // More than the flow-control windows of both sides.
     let sent: Bytes = (0..60_000).flat_map(|number| format!("{number};").into_bytes()).collect();
     sender.send_data(sent.clone(), false).unwrap();
     let mut heard = Vec::new();
@@ -200,7 +200,7 @@ async fn a_connection_of_http2_ends_with_its_answer_for_hls() {
     let connection = tokio::spawn(connection);
     let request = Request::get("https://radio.test/live.m3u8").body(()).unwrap();
     assert_eq!(client.send_request(request, true).unwrap().0.await.unwrap().status(), 404);
-    // Though the client would ask for more. Its own last frame may find the socket closed already.
+    // The server closes the connection although the client keeps it. The client's last frame may hit a closed socket.
     let ended = timeout(LIMIT, connection).await.unwrap().unwrap();
     assert!(ended.as_ref().err().is_none_or(h2::Error::is_io), "{ended:?}");
     station.cluster.shutdown().await;
@@ -229,3 +229,5 @@ async fn a_session_of_tls_13_that_began_at_one_node_goes_on_at_another() {
     other.shutdown().await;
     station.cluster.shutdown().await;
 }
+
+//~ is_told>is_reported files_are_read_again_under_a_listener_and_broken_ones_are_told_of>certificate_reload_keeps_listeners_and_bad_files_are_reported who_comes_by_https_is_kept_there_and_nobody_else_is_sent_there>https_urls_and_hsts_are_only_sent_over_https one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_ends_them_in_order>http2_connection_carries_source_and_listeners_and_a_restart_ends_them_cleanly a_sender_comes_by_https>sender_connects_over_https a_connection_of_http2_ends_with_its_answer_for_hls>http2_connection_closes_after_an_hls_response a_session_of_tls_13_that_began_at_one_node_goes_on_at_another>tls13_session_resumes_at_another_node

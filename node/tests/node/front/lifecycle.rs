@@ -1,4 +1,4 @@
-//! Claims, mounts and nodes as they come and go.
+//! The life cycle of claims, mounts and drained nodes.
 
 use autoradio_machine::{Command, DeleteRequest, MountName, Origin, PutRequest, claim_origin};
 use autoradio_watched::Watched;
@@ -28,7 +28,8 @@ async fn a_claim_that_no_source_stands_behind_is_given_back() {
     cluster.shutdown().await;
 }
 
-/// A DJ whose line broke for a second was locked out by his own dead connection, wherever he came back.
+/// Regression test: a DJ who reconnected after a brief outage was locked out by their own dead connection, on every
+/// node.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_back_gets_his_mount_though_his_dead_connection_still_has_it() {
     let cluster = Cluster::start(2).await;
@@ -43,13 +44,13 @@ async fn who_is_back_gets_his_mount_though_his_dead_connection_still_has_it() {
             (newest? == said).then_some(())
         })
         .await;
-        // Nobody says goodbye.
+        // Keep the old connection open, as if it had died without a reset.
         connections.push(sender);
     }
     cluster.shutdown().await;
 }
 
-/// The first song of a show had no title: encoders send it as they connect.
+/// Regression test: the first song of a show had no title, because encoders send it while they connect.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_title_may_come_before_its_source() {
     let cluster = Cluster::start(1).await;
@@ -68,7 +69,7 @@ async fn a_title_may_come_before_its_source() {
     cluster.shutdown().await;
 }
 
-/// Who sent a file as fast as his line could was heard at its beginning and its end.
+/// Regression test: when a source uploaded a file at full speed, listeners only got its beginning and its end.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_comes_faster_than_it_plays_is_heard_whole() {
     let cluster = Cluster::start(1).await;
@@ -89,7 +90,7 @@ async fn what_comes_faster_than_it_plays_is_heard_whole() {
     };
     sender.write_all(&(0..10).flat_map(frame).collect::<Vec<_>>()).await.unwrap();
     let (mut stream, _) = listener(context, "/live.mp3", "").await;
-    // Five minutes of it.
+    // Five minutes of audio.
     let file: Vec<_> = (10..11_500).flat_map(frame).collect();
     let sending = tokio::spawn(async move { sender.write_all(&file).await });
     let mut heard = vec![0; 417 * 300];
@@ -155,7 +156,7 @@ async fn a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before() {
     eventually("the origin is known", async || (!other.raft.catalog().origins.is_empty()).then_some(())).await;
     let (mut stream, _) = listener(other, "/live", "").await;
     assert_eq!(read_to(&mut stream, ";").await, "one;");
-    // Both in one entry of the log, or nearly: nobody need see that there was no mount in between.
+    // Delete and recreate almost at once, so that a node may never see the mount as missing.
     let name = MountName::parse("/live").unwrap();
     let value = here.raft.catalog().mounts[&name].to_json();
     let delete = Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
@@ -163,7 +164,7 @@ async fn a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before() {
     let (deleted, made) = tokio::join!(here.raft.propose(delete), here.raft.propose(again.clone()));
     deleted.expect("deleted");
     made.expect("written");
-    // In whichever order they came.
+    // Write again, in case the delete was applied last.
     here.raft.propose(again).await.expect("written");
     assert_eq!(read_to(&mut stream, "never").await, "", "the listener is let go");
     assert_eq!(read_to(&mut sender, "never").await, "", "the source is let go");
@@ -191,3 +192,5 @@ async fn a_listener_stays_while_the_source_does_without_a_hold_and_with_its_send
     assert_eq!(read_to(&mut stream, "never").await, "", "let go with the source");
     cluster.shutdown().await;
 }
+
+//~ said>payload a_claim_that_no_source_stands_behind_is_given_back>claim_without_a_source_is_released who_is_back_gets_his_mount_though_his_dead_connection_still_has_it>reconnecting_source_replaces_its_own_dead_connection what_comes_faster_than_it_plays_is_heard_whole>upload_faster_than_real_time_plays_without_gaps a_drained_node_takes_a_source_only_where_no_other_node_would>drained_node_accepts_a_source_only_as_a_last_resort a_mount_that_was_deleted_and_made_anew_is_heard_on_every_node>recreated_mount_plays_on_every_node a_mount_that_is_made_anew_at_once_keeps_nobody_of_the_one_before>recreating_a_mount_at_once_disconnects_its_old_clients a_listener_stays_while_the_source_does_without_a_hold_and_with_its_sending_side_closed>half_closed_listener_stays_until_the_source_leaves

@@ -1,4 +1,5 @@
-//! Icecast's and SHOUTcast's pages for panels, asked at another node than the one that they tell of.
+//! The Icecast and SHOUTcast pages that control panels use, requested from a different node than the one with the
+//! clients.
 
 use autoradio_proto::admin::{AddUserRequest, SetAuthRequest, people_client::PeopleClient};
 
@@ -86,3 +87,5 @@ async fn a_password_opens_its_own_mounts_and_no_others() {
     assert!(ask_as(context, &linked, "/admin/killsource?mount=/dj/x").await.contains(" 403 "));
     cluster.shutdown().await;
 }
+
+//~ a_panel_sees_and_steers_its_mount_at_all_nodes>panel_shows_and_controls_its_mount_across_nodes a_password_opens_its_own_mounts_and_no_others>password_grants_access_only_to_its_own_mounts

@@ -1,4 +1,4 @@
-//! Hashes of passwords: what a mount's rights let somebody write, and what a node that takes over many sources has time for.
+//! Password hashes: limits on their cost, so that a node can check many sources quickly after a failover.
 
 use autoradio_machine::{Command, MountName, PutRequest};
 use autoradio_proto::etcd::etcdserverpb::{PutRequest as Put, kv_client::KvClient};
@@ -6,7 +6,7 @@ use base64::Engine;
 
 use super::*;
 
-/// A password as we make them, and its hash as we made it before.
+/// A generated password. `OLD` is its hash in the previous format.
 const PASSWORD: &str = "GPCqrVxyZ234679abcde";
 const OLD: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA$+pC273jjaO8iEa7o3rB7S35EwOA5q8Izk99ytKWvWiM";
 
@@ -19,7 +19,8 @@ fn hash_of(context: &Context, name: &str) -> String {
     context.raft.catalog().mounts.get(&name).map_or_else(String::new, |mount| mount.password_hash.clone())
 }
 
-/// Somebody with the rights of one mount wrote a hash that kept a core busy for ever; then nobody's source got in.
+/// Regression test: a user with rights to one mount stored a hash that occupied a core forever, which locked out all
+/// sources.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody() {
     const ENDLESS: &str =
@@ -30,7 +31,7 @@ async fn a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody(
     let put = Put { key: "autoradio/mounts/bad".into(), value: mount(ENDLESS).into(), ..Put::default() };
     let refused = client.put(put).await.unwrap_err();
     assert!(refused.message().contains("costs too much to check"), "{refused}");
-    // One from before that was asked for.
+    // Store the hash directly, as if it predated the check.
     let put = PutRequest { key: "autoradio/mounts/bad".into(), value: mount(ENDLESS).into(), ..PutRequest::default() };
     context.raft.propose(Command::Put(put)).await.unwrap();
     for _ in 0..4 {
@@ -63,3 +64,5 @@ async fn an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_
     source(context, &mounted, "/old", "").await;
     cluster.shutdown().await;
 }
+
+//~ a_hash_that_costs_too_much_is_not_written_and_where_it_is_harms_nobody>expensive_hash_is_rejected_and_a_stored_one_blocks_nothing an_old_hash_of_a_password_that_we_made_is_renewed_when_its_source_logs_in>old_hash_of_a_generated_password_is_upgraded_at_login

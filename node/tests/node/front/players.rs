@@ -1,4 +1,4 @@
-//! What players, old links and reverse proxies really ask.
+//! The requests of real players, old links and reverse proxies.
 
 use super::*;
 
@@ -31,7 +31,7 @@ async fn probes_are_no_listeners_and_old_links_play() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air() {
-    /// More than the chunks and the kernel hold, in pieces that the log does.
+    /// The total exceeds what the node and the kernel buffer for a listener. Each write fits into the mount log.
     const PIECES: usize = 5;
     const PIECE_BYTES: usize = 6 << 20;
     let cluster = Cluster::start(1).await;
@@ -87,3 +87,5 @@ async fn behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside() {
     }
     cluster.shutdown().await;
 }
+
+//~ PIECES>WRITES PIECE_BYTES>WRITE_BYTES said>forwarded probes_are_no_listeners_and_old_links_play>probes_do_not_count_as_listeners_and_old_links_play a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air>paused_player_affects_no_others_and_skips_ahead behind_a_trusted_proxy_addresses_and_urls_are_those_of_the_outside>forwarded_headers_are_honoured_only_from_trusted_proxies

@@ -1,4 +1,4 @@
-//! Mounts that are fetched from another station, which sends numbered frames.
+//! Relay mounts, with an upstream server that sends numbered frames.
 
 use std::time::Duration;
 
@@ -14,17 +14,17 @@ use tokio::{
 
 use super::*;
 
-/// A frame of MP3 at 128 kbit/s and 44.1 kHz.
+/// The size of an MP3 frame at 128 kbit/s and 44.1 kHz.
 const FRAME_BYTES: usize = 417;
 const FRAME: Duration = Duration::from_nanos(26_122_449);
-/// What a server sends of the past at first, in frames: 4 s.
+/// The upstream server's burst in frames: 4 s.
 const BURST: u32 = 150;
 
 fn frame(number: u32) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0x44][..], &number.to_be_bytes(), &[0x55; FRAME_BYTES - 8]].concat()
 }
 
-/// A server of a station whose programme began at `began`: the same frames come from each of them.
+/// Starts an upstream server. Servers with the same `began` send the same frames.
 async fn server(began: Instant) -> (String, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let url = format!("http://{}/live", listener.local_addr().expect("it is bound"));
@@ -57,7 +57,7 @@ fn relay_of(urls: &[&String], on_demand: bool) -> MountSettings {
     MountSettings { relay: Some(RelaySettings { urls, on_demand, allow_private: true }), ..Default::default() }
 }
 
-/// The numbers of the next frames that a listener is sent.
+/// Reads `count` frames from a listener's stream, and returns their numbers.
 async fn numbers(stream: &mut TcpStream, count: usize) -> Vec<u32> {
     let mut frames = vec![0; FRAME_BYTES * count];
     timeout(LIMIT, stream.read_exact(&mut frames)).await.expect("sound comes").expect("the listener is kept");
@@ -146,3 +146,5 @@ async fn a_relays_secrets_are_never_shown_and_survive_an_edit_with_the_shown_url
     assert!(!all.contains("SECRET") && !all.contains("anna"), "{all}");
     cluster.shutdown().await;
 }
+
+//~ neither_a_stations_server_nor_the_node_that_fetches_it_is_missed>relay_loses_no_frame_when_its_upstream_or_its_node_stops what_is_fetched_on_demand_is_there_for_who_comes>on_demand_relay_starts_for_the_first_listener

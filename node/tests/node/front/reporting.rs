@@ -1,4 +1,4 @@
-//! What a cluster tells of its work: hooks, the access log, statsd, and the table of its metrics.
+//! Webhooks, the access log, statsd, and the metrics reference.
 
 use std::{
     collections::BTreeSet,
@@ -19,7 +19,7 @@ use tokio::{
 use super::*;
 use crate::support::http_get;
 
-/// A hook's URL, and what is posted to it. It fails the first time.
+/// Starts a webhook receiver that fails its first request. Returns its URL and the received events.
 async fn receiver() -> (String, mpsc::Receiver<Value>) {
     static IS_UP: AtomicBool = AtomicBool::new(false);
     let (tell, told) = mpsc::channel(64);
@@ -106,7 +106,7 @@ async fn statsd_is_sent_counters_and_gauges() {
     cluster.shutdown().await;
 }
 
-/// A row of `docs/metrics.md`.
+/// A row of `docs/reference/metrics.md`.
 fn row(metric: &exposition::Metric<'_>) -> String {
     let labels = metric.samples.iter().take(1).flat_map(|it| &it.labels).map(|(name, _)| *name);
     let labels: Vec<_> = labels.filter(|name| *name != "le").collect();
@@ -123,7 +123,7 @@ fn row(metric: &exposition::Metric<'_>) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_uses() {
     const RULE: &str = "|---|---|---|---|---|\n";
-    // With something for every label.
+    // Set up enough state that every label has a value.
     let cluster = Cluster::start(2).await;
     create(cluster.context(0), "/live", MountSettings::default()).await;
     ask(cluster.context(0), "GET /nothing HTTP/1.0\r\n\r\n").await;
@@ -150,3 +150,5 @@ async fn the_table_of_metrics_is_what_a_node_serves_and_has_all_that_monitoring_
         }
     }
 }
+
+//~ tell>events_tx told>events_rx

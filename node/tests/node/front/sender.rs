@@ -1,4 +1,4 @@
-//! `radioctl send`, against nodes that go.
+//! `radioctl send` when nodes fail.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Mounted, create, front, head_of, listener, mp3, page_says, read_to};
 use crate::support::{Cluster, eventually};
 
-/// A sender that takes encoders.
+/// A sender that accepts encoders on a local port.
 pub(super) struct Studio {
     at: std::net::SocketAddr,
     status: Arc<watch::Sender<Status>>,
@@ -41,7 +41,7 @@ impl Studio {
         Self { at, status, stop, task }
     }
 
-    /// The connection, and the answer's status.
+    /// Sends a request. Returns the connection and the response's status code.
     pub(super) async fn ask(&self, request: &str, login: &str) -> (TcpStream, String) {
         let mut stream = TcpStream::connect(self.at).await.expect("it listens");
         let head = format!("{request} HTTP/1.0\r\nAuthorization: {login}\r\nIce-Name: Night\r\n\r\n");
@@ -60,7 +60,7 @@ pub(super) fn frames(numbers: std::ops::Range<u32>) -> Vec<u8> {
     numbers.flat_map(|number| mp3(&format!("<{number}>"))).collect()
 }
 
-/// The numbers of the frames that come, up to this one.
+/// Reads up to frame `last`, and returns the frame numbers.
 pub(super) async fn heard(stream: &mut TcpStream, last: u32) -> Vec<u32> {
     let text = read_to(stream, &format!("<{last}>")).await;
     text.split('<').skip(1).filter_map(|rest| rest.split('>').next()?.parse().ok()).collect()
@@ -75,7 +75,7 @@ pub(super) async fn has_frames(context: &Context) {
 async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_lacks() {
     let mut cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
-    // The line to the first node, which will swallow all without a word.
+    // A proxy in front of the first node. Later it stops forwarding without closing the connection.
     let line = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let studio = Studio::start(&line.local_addr().unwrap().to_string(), &mounted, Vec::new()).await;
     assert_eq!(studio.ask("PUT /live", "Basic c291cmNlOndyb25n").await.1, "401");
@@ -112,7 +112,7 @@ async fn a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_la
 
     let status = studio.status.value();
     assert!(status.state == State::OnAir && status.reconnects > 0, "{status}");
-    // It may be at the listener's node, whose end no listener outlives.
+    // Never stop the listener's node, even if the sender has moved there.
     cluster.stop(if status.node == "n0" { 0 } else { 1 }).await;
     encoder.write_all(&frames(20..30)).await.unwrap();
     drop(encoder);
@@ -140,3 +140,5 @@ async fn what_another_try_would_not_change_ends_a_sender_before_any_encoder_come
     assert!(matches!(ended().await, Err(SendError::NotAllowed(_))));
     cluster.shutdown().await;
 }
+
+//~ heard>read_numbers has_frames>wait_for_frames a_sender_goes_on_at_a_node_that_it_was_told_of_with_what_the_cluster_lacks>sender_resumes_at_a_discovered_node_with_the_missing_frames what_another_try_would_not_change_ends_a_sender_before_any_encoder_comes>permanent_error_ends_the_sender_before_an_encoder_connects

@@ -1,8 +1,8 @@
-//! Short answers, and connections that are kept after them.
+//! Short responses and keep-alive connections.
 
 use super::*;
 
-/// The head and the body of the next answer, by its length.
+/// Reads the next response by its `Content-Length`, and returns its head and body.
 async fn answer(stream: &mut TcpStream) -> (String, String) {
     let head = head_of(stream).await.to_ascii_lowercase();
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok()).expect(&head);
@@ -18,7 +18,7 @@ async fn a_connection_is_kept_for_who_wants_it_and_may_become_a_listeners() {
     let mounted = create(context, "/live", MountSettings::default()).await;
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
-    // Two at once, and a third of which the end comes later.
+    // Two pipelined requests, and the start of a third.
     let requests =
         "GET /live.m3u HTTP/1.1\r\nHost: a\r\n\r\nGET /healthz HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\nGET /no";
     let mut stream = send(context, requests).await;
@@ -38,3 +38,5 @@ async fn a_connection_is_kept_for_who_wants_it_and_may_become_a_listeners() {
     }
     cluster.shutdown().await;
 }
+
+//~ answer>read_response a_connection_is_kept_for_who_wants_it_and_may_become_a_listeners>keep_alive_connection_is_reused_and_can_become_a_listener

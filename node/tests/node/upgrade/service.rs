@@ -1,4 +1,4 @@
-//! The daemon as a service, with the test in systemd's part: the notify socket and the file descriptor store.
+//! Runs the daemon as a service. The test provides systemd's notify socket and file descriptor store.
 
 use std::{
     io::IoSliceMut,
@@ -16,12 +16,12 @@ use tempfile::TempDir;
 
 use crate::support::free_addr;
 
-/// Killed when dropped.
+/// A daemon under the test's supervision. Dropping it kills the process.
 pub(super) struct Service {
     pub(super) front: SocketAddr,
     pub(super) clients: SocketAddr,
     pub(super) stored: Option<OwnedFd>,
-    /// All that it told systemd.
+    /// All notifications that the daemon has sent.
     pub(super) told: String,
     options: Vec<String>,
     notify: UnixDatagram,
@@ -30,7 +30,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// So many, started as one cluster.
+    /// Starts `count` daemons as one cluster.
     pub(super) fn cluster(count: usize) -> Vec<Self> {
         let peers: Vec<_> = (0..count).map(|index| (format!("n{index}"), format!("http://{}", free_addr()))).collect();
         let all = peers.iter().map(|(name, url)| format!("{name}={url}")).collect::<Vec<_>>().join(",");
@@ -51,7 +51,7 @@ impl Service {
         service
     }
 
-    /// Starts a process, with what is in the store.
+    /// Starts a process, and passes it the stored descriptor if there is one.
     pub(super) fn start(&mut self) {
         let passed = "exec 3<&0 </dev/null; export LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover;";
         let (first, input) = match &self.stored {
@@ -75,7 +75,7 @@ impl Service {
         kill_process(Pid::from_child(self.child.as_ref().expect("it was started")), signal).expect("it runs");
     }
 
-    /// Takes in what it has said; whether its process has ended, which has to be in order.
+    /// Reads pending notifications, and returns whether the process has exited. Panics if it exited with an error.
     pub(super) fn has_ended(&mut self) -> bool {
         let status = self.child.as_mut().and_then(|child| child.try_wait().expect("it is our child"));
         while self.hear() {}
@@ -109,3 +109,5 @@ impl Drop for Service {
         }
     }
 }
+
+//~ told>notifications hear>read_notification heard>received front>http
