@@ -1,4 +1,4 @@
-//! The zone: what each question about the domain is answered with.
+//! Computes the response to each DNS query for the cluster's zone, without IO.
 
 mod sample;
 
@@ -18,16 +18,16 @@ use autoradio_placement::{
     settings::ClusterSettings,
 };
 
-/// Most addresses in one answer: it stays under 512 bytes with room to spare, and no client tries more.
+/// The maximum number of addresses in a response. It keeps the response well under 512 bytes, and no client tries more.
 pub const MAX_ADDRESSES: usize = 8;
-/// The next order has other challenges, and may come in seconds.
+/// Short, because the next ACME order has different challenges and may follow within seconds.
 const CHALLENGE_TTL_S: u32 = 1;
 
-/// A question, class and type as numbers on the wire.
+/// A DNS question. The class and the type have their wire values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
-    /// The name as text in lower case, without the dot at the end. Answers repeat it; the case of the question (0x20)
-    /// is the caller's to restore.
+    /// The name in lower case, without the trailing dot. Answers repeat it, so the caller must restore the query's case
+    /// (DNS 0x20).
     pub name: String,
     /// The type, e.g. [`qtype::A`].
     pub qtype: u16,
@@ -35,7 +35,7 @@ pub struct Question {
     pub qclass: u16,
 }
 
-/// Types of questions that are known here.
+/// The query types that the zone recognizes.
 pub mod qtype {
     /// IPv4 address.
     pub const A: u16 = 1;
@@ -47,11 +47,11 @@ pub mod qtype {
     pub const TXT: u16 = 16;
     /// IPv6 address.
     pub const AAAA: u16 = 28;
-    /// Incremental transfer.
+    /// Incremental zone transfer.
     pub const IXFR: u16 = 251;
-    /// Whole transfer.
+    /// Full zone transfer.
     pub const AXFR: u16 = 252;
-    /// All there is.
+    /// All record types.
     pub const ANY: u16 = 255;
 }
 
@@ -62,26 +62,26 @@ pub const CLASS_IN: u16 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Rcode {
-    /// The name exists (the answer may be empty all the same: NODATA).
+    /// The name exists. The answer section may still be empty (NODATA).
     NoError = 0,
     /// The name does not exist.
     NxDomain = 3,
-    /// Not answered here.
+    /// The query is outside the zone, has another class than IN, or is a zone transfer.
     Refused = 5,
 }
 
-/// One record.
+/// A resource record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The owner's name, without the dot at the end.
+    /// The owner name, without the trailing dot.
     pub name: String,
-    /// How long it may be cached, in seconds.
+    /// How long resolvers may cache the record, in seconds.
     pub ttl_s: u32,
-    /// What it says.
+    /// The record's type and data.
     pub data: RecordData,
 }
 
-/// What a record says. Names are without the dot at the end.
+/// The type and data of a record. Names have no trailing dot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordData {
     /// An IPv4 address.
@@ -90,39 +90,39 @@ pub enum RecordData {
     Aaaa(Ipv6Addr),
     /// A name server's name.
     Ns(String),
-    /// The zone's numbers.
+    /// The start of authority.
     Soa(Soa),
-    /// Text.
+    /// A text record, used for ACME challenges.
     Txt(String),
-    /// What RFC 8482 gives for ANY.
+    /// The minimal response to an ANY query (RFC 8482).
     Hinfo {
-        /// `RFC8482`
+        /// Always `RFC8482`.
         cpu: String,
-        /// Empty.
+        /// Always empty.
         os: String,
     },
 }
 
-/// The zone's numbers (RFC 1035 §3.3.13).
+/// The data of the SOA record (RFC 1035 §3.3.13).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Soa {
     /// The first name server.
     pub mname: String,
-    /// Whom to write to: `hostmaster.DOMAIN`.
+    /// The contact address, `hostmaster.DOMAIN`.
     pub rname: String,
     /// The store's revision, modulo 2^32.
     pub serial: u32,
     /// Seconds between refreshes by secondaries.
     pub refresh_s: u32,
-    /// Seconds between their retries.
+    /// Seconds before a secondary retries a failed refresh.
     pub retry_s: u32,
-    /// Seconds until they give up.
+    /// Seconds after which a secondary that cannot refresh stops serving the zone.
     pub expire_s: u32,
     /// Seconds that a negative answer may be cached.
     pub minimum_s: u32,
 }
 
-/// What to answer.
+/// The contents of a DNS response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The response code.
@@ -137,7 +137,8 @@ pub struct Answer {
     pub additional: Vec<Record>,
 }
 
-/// All names that exist, the apex first; none without a domain. Name servers answer NXDOMAIN for the rest without asking [`answer`].
+/// All names in the zone, the apex first; empty without a domain. The server returns NXDOMAIN for other names without
+/// calling [`answer`].
 #[must_use]
 pub fn names(view: &ClusterView) -> Vec<String> {
     let Some(domain) = view.settings.domain() else { return Vec::new() };
@@ -162,7 +163,7 @@ fn soa(view: &ClusterView) -> Record {
     Record { name: domain.clone(), ttl_s: *minimum_s, data: RecordData::Soa(soa) }
 }
 
-/// Answers a question. `seed` decides which addresses the apex has, and their order.
+/// Answers a question. `seed` selects the addresses that are returned for the apex, and their order.
 #[must_use]
 pub fn answer(view: &ClusterView, question: &Question, seed: u64) -> Answer {
     let domain = &view.settings.domain;
@@ -193,9 +194,11 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
     Some(match kind {
         qtype::A | qtype::AAAA => {
             let of_kind = |ip: &IpAddr| is_kind(ip, kind);
-            // By family: a fit node with IPv6 only must not hide the others from listeners with IPv4 only.
+            // Choose per address family: an eligible IPv6-only node must not hide the other nodes from IPv4-only
+            // listeners.
             let mut nodes = usable(view, |member| member.public.ips.iter().any(of_kind));
-            // Players of HLS ask with each request, and VLC hangs for minutes on a dead address.
+            // Drop nodes with a late report: HLS players resolve for each request, and VLC hangs for minutes on a dead
+            // address.
             if nodes.iter().any(|id| is_prompt(view, *id)) {
                 nodes.retain(|id| is_prompt(view, *id));
             }
@@ -216,10 +219,10 @@ fn apex(view: &ClusterView, kind: u16, seed: u64) -> Option<Vec<Record>> {
     })
 }
 
-/// Records of a name below the apex; `None` where there is no such name.
+/// The records of a name below the apex; `None` if the name does not exist.
 fn node(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
     let (domain, below) = (&view.settings.domain, format!(".{name}"));
-    // It is there between two orders too, without records.
+    // The challenge name also exists between ACME orders, without records.
     let mut exists = name.strip_suffix(domain.as_str()) == Some("_acme-challenge.");
     let challenges =
         view.catalog.acme_challenge.as_deref().filter(|_| exists && kind == qtype::TXT).unwrap_or_default();
@@ -228,7 +231,7 @@ fn node(view: &ClusterView, name: &str, kind: u16) -> Option<Vec<Record>> {
     let mut records: Vec<_> = challenges.lines().take(MAX_ADDRESSES).map(challenge).collect();
     for member in view.catalog.members.values() {
         let Some(host) = node_host(member, domain) else { continue };
-        // A name on the way to another exists, but has no records (RFC 8020, RFC 4592 §2.2.2).
+        // An empty non-terminal exists, but has no records (RFC 8020, RFC 4592 §2.2.2).
         exists |= host == name || host.ends_with(&below);
         if host == name {
             records.extend(addresses(view, member, name).into_iter().filter(|r| record_is_kind(r, kind)));
@@ -288,3 +291,5 @@ fn minimal_any(view: &ClusterView, name: &str) -> Record {
 
 #[cfg(test)]
 mod tests;
+
+//~ dice>rng apex>apex_records node#3>subdomain_records

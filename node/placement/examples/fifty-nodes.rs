@@ -1,6 +1,7 @@
-//! What a cluster of 50 nodes and 1,000 mounts on air costs each node: `scripts/bench-views`. Figures: docs/benchmarks.md.
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures time")]
-#![allow(clippy::print_stdout, reason = "that is its purpose")]
+//! Measures the overhead per node of a cluster with 50 nodes and 1,000 live mounts. Run it with `scripts/bench-views`;
+//! the results are in docs/benchmarks.md.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark measures time")]
+#![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,11 +20,11 @@ use autoradio_placement::{
 
 const NODES: NodeId = 50;
 const MOUNTS: u64 = 1_000;
-/// The quickest of so many: what else runs on the machine makes the others slower.
+/// The fastest round is reported, because other load on the machine slows the rest.
 const ROUNDS: u32 = 200;
 
 fn name(n: u64) -> MountName {
-    MountName::parse(&format!("/station-{n}.mp3")).expect("it is one")
+    MountName::parse(&format!("/station-{n}.mp3")).expect("the mount name is valid")
 }
 
 fn log(n: u64, seq: u64) -> MountLoad {
@@ -41,7 +42,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
     }
 }
 
-/// All nodes fit, each mount from one of them and copied by those that follow it.
+/// A cluster of healthy nodes. Each mount has an origin and is copied by its followers.
 fn view() -> ClusterView {
     let mut view =
         ClusterView { me: 1, leader: Some(1), voters: vec![1, 2, 3, 4, 5], quorum: true, ..ClusterView::default() };
@@ -52,7 +53,8 @@ fn view() -> ClusterView {
         view.catalog.members.insert(id, Arc::new(member));
         view.loads.insert(id, Heard { age_ms: 100, load: Arc::new(load.clone()) });
     }
-    let settings: Mount = serde_json::from_str(r#"{"username":"source","password_hash":"x"}"#).expect("a mount");
+    let settings: Mount =
+        serde_json::from_str(r#"{"username":"source","password_hash":"x"}"#).expect("the mount is valid");
     let (settings, spread) = (Arc::new(settings), Spread::of(&view));
     for n in 0..MOUNTS {
         let (mount, node) = (name(n), 1 + n % NODES);
@@ -67,7 +69,7 @@ fn view() -> ClusterView {
         view.catalog.mounts.insert(mount.clone(), settings.clone());
         view.catalog.origins.insert(mount.clone(), Claim { epoch: 1_000 + n, origin });
         for holder in spread.followers(&mount, node).into_iter().chain([node]) {
-            let heard = view.loads.get_mut(&holder).expect("it is a node");
+            let heard = view.loads.get_mut(&holder).expect("every node has a report");
             Arc::make_mut(&mut heard.load).mounts.insert(mount.clone(), log(n, 1_000_000));
         }
     }
@@ -94,7 +96,7 @@ fn ms(time: Duration) -> String {
 fn main() {
     let (view, nobody) = (view(), BTreeSet::new());
     row(
-        "who follows what, found out anew",
+        "compute the followed mounts",
         ms(quickest(|| {
             let mut followed = Followed::default();
             followed.update(&view);
@@ -102,20 +104,19 @@ fn main() {
         })),
     );
     let mut followed = Followed::default();
-    row("who follows what, in a view in which that did not change", ms(quickest(|| followed.update(&view))));
-    row(
-        "mounts that a node copies, whether it has an Icecast or not",
-        followed.desired_logs(&view, &nobody).len().to_string(),
-    );
+    row("update the followed mounts from an unchanged view", ms(quickest(|| followed.update(&view))));
+    row("mounts that a node copies, with or without Icecast", followed.desired_logs(&view, &nobody).len().to_string());
     let before = &*view.loads[&1].load;
     let mut after = before.clone();
     after.mounts.values_mut().for_each(|log| log.seq += 40);
     let bytes = |text: serde_json::Result<Vec<u8>>| format!("{} bytes", text.map_or(0, |text| text.len()));
-    row("a load report, the first", bytes(serde_json::to_vec(&after)));
-    row("a load report, each second", bytes(serde_json::to_vec(&LoadChange::between(before, &after))));
-    row("`/status.json`, once a second for all who ask", ms(quickest(|| status_json(&view))));
+    row("first load report", bytes(serde_json::to_vec(&after)));
+    row("each later load report (one per second)", bytes(serde_json::to_vec(&LoadChange::between(before, &after))));
+    row("`/status.json`, built once per second", ms(quickest(|| status_json(&view))));
     let server = IcecastServer { admin: "", location: "", server_id: "autoradio", start_iso8601: "" };
-    row("`/status-json.xsl`, once a second for all who ask", ms(quickest(|| icecast_status_json(&view, &server))));
+    row("`/status-json.xsl`, built once per second", ms(quickest(|| icecast_status_json(&view, &server))));
     let page = icecast_status_json(&view, &server);
-    row("`/status-json.xsl`, for each who asks", ms(quickest(|| page.for_host("http", "radio.example.org"))));
+    row("`/status-json.xsl`, per request", ms(quickest(|| page.for_host("http", "radio.example.org"))));
 }
+
+//~ quickest>fastest heard>report began>started nobody>no_listeners

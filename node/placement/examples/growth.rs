@@ -1,6 +1,7 @@
-//! What one more costs where there are many already: `scripts/bench-growth`. Figures: docs/benchmarks.md.
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures time")]
-#![allow(clippy::print_stdout, reason = "that is its purpose")]
+//! Measures how the cost of store operations grows with the size of the store. Run it with `scripts/bench-growth`; the
+//! results are in docs/benchmarks.md.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark measures time")]
+#![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 
 use std::{
     hint::black_box,
@@ -12,9 +13,9 @@ use autoradio_machine::{
 };
 use autoradio_placement::leases::LeaseKeeper;
 
-/// How many there are: a small station's, a large cluster's, and more than anybody has.
+/// The numbers of keys, leases and mounts: a small station, a large cluster, and more than any real deployment.
 const SIZES: [u64; 3] = [64, 1_000, 20_000];
-/// The quickest of so many: what else runs on the machine makes the others slower.
+/// The fastest round is reported, because other load on the machine slows the rest.
 const ROUNDS: u64 = 300;
 
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$x"}"#;
@@ -33,7 +34,7 @@ fn put(key: String, value: &'static str, lease: i64) -> Command {
     Command::Put(PutRequest { key: key.into(), value: value.into(), lease, ..PutRequest::default() })
 }
 
-/// A cluster with so many of each, the members apart: fifty are as many as there may be.
+/// A state machine with `size` keys, leases and mounts. Members are capped at the supported 50.
 fn machine(size: u64) -> Machine {
     let mut machine = Machine::default();
     let init = InitRequest { cluster_id: 7, members: (1..=size.min(50)).map(member).collect() };
@@ -41,17 +42,17 @@ fn machine(size: u64) -> Machine {
     let mounts = (0..size).map(|n| put(format!("autoradio/mounts/station-{n}.mp3"), MOUNT, 0));
     let keys = (0..size).map(|n| put(format!("key-{n}"), "value", i64::try_from(n).unwrap_or(1) + 1));
     for (index, command) in (1..).zip([Command::Init(init)].into_iter().chain(leases).chain(mounts).chain(keys)) {
-        machine.apply(index, &command).result.expect("it is taken");
+        machine.apply(index, &command).result.expect("the command succeeds");
     }
     machine
 }
 
-/// What applying costs while somebody reads the state from before, as somebody always does.
+/// The time to apply a command while a reader holds the previous state, as is always the case in a running node.
 fn applied(machine: &mut Machine, command: impl Fn(u64) -> Command) -> Duration {
     let once = |round| {
         let (command, reader) = (command(round), machine.clone());
         let began = Instant::now();
-        black_box(machine.apply(1_000_000 + round, &command)).result.expect("it is taken");
+        black_box(machine.apply(1_000_000 + round, &command)).result.expect("the command succeeds");
         let took = began.elapsed();
         drop(reader);
         took
@@ -59,17 +60,17 @@ fn applied(machine: &mut Machine, command: impl Fn(u64) -> Command) -> Duration 
     (0..ROUNDS).map(once).min().unwrap_or_default()
 }
 
-/// A queue that so many have left.
+/// A queue with one live key after `size` deleted keys.
 fn queue(size: u64) -> Machine {
     let mut machine = Machine::default();
     let name = |n: u64| format!("queue/{n}");
     for n in 0..size {
         let leave = DeleteRequest { key: name(n).into(), ..DeleteRequest::default() };
         for command in [put(name(n), "", 0), Command::Delete(leave)] {
-            machine.apply(n, &command).result.expect("it is taken");
+            machine.apply(n, &command).result.expect("the command succeeds");
         }
     }
-    machine.apply(size, &put(name(size), "", 0)).result.expect("it is taken");
+    machine.apply(size, &put(name(size), "", 0)).result.expect("the command succeeds");
     machine
 }
 
@@ -96,32 +97,32 @@ fn measure(size: u64) -> Vec<(&'static str, Duration)> {
         RangeRequest { key: "queue/".into(), range_end: "queue0".into(), limit: 1, ..RangeRequest::default() },
     );
     vec![
-        ("a key is put", applied(&mut machine, |round| put(format!("key-{}", round % size), "other", 0))),
-        ("a key is read", quickest(|| machine.range_within(&get, Budget::COMMAND))),
-        ("the first of a queue is read that so many have left", {
+        ("put a key", applied(&mut machine, |round| put(format!("key-{}", round % size), "other", 0))),
+        ("read a key", quickest(|| machine.range_within(&get, Budget::COMMAND))),
+        ("read the head of a queue after this many deletions", {
             quickest(|| queue.range_within(&first, Budget::COMMAND))
         }),
         (
-            "a key is deleted",
+            "delete a key",
             applied(&mut machine, |round| {
                 Command::Delete(DeleteRequest { key: format!("key-{}", round % 64).into(), ..DeleteRequest::default() })
             }),
         ),
-        ("a lease is granted", applied(&mut machine, |round| Command::LeaseGrant { id: next(round), ttl_s: 60 })),
-        ("a lease is revoked", applied(&mut machine, |round| Command::LeaseRevoke { id: next(round) })),
-        ("a lease is kept alive", quickest(|| keeper.keep(1, LeaseInfo { id: 7, ttl_s: 60 }))),
+        ("grant a lease", applied(&mut machine, |round| Command::LeaseGrant { id: next(round), ttl_s: 60 })),
+        ("revoke a lease", applied(&mut machine, |round| Command::LeaseRevoke { id: next(round) })),
+        ("renew a lease", quickest(|| keeper.keep(1, LeaseInfo { id: 7, ttl_s: 60 }))),
         (
-            "a mount is changed",
+            "update a mount",
             applied(&mut machine, |round| put(format!("autoradio/mounts/station-{}.mp3", round % size), MOUNT, 0)),
         ),
         (
-            "a member is changed (of 50 at most)",
+            "update a member (of at most 50)",
             applied(&mut machine, |round| {
                 Command::MemberUpdate(MemberUpdate { id: 1, drained: Some(round % 2 == 0), ..MemberUpdate::default() })
             }),
         ),
-        ("who reads takes the state", quickest(|| machine.clone())),
-        ("all leases are looked through, four times a second", {
+        ("clone the state for a reader", quickest(|| machine.clone())),
+        ("scan all leases (four times per second)", {
             quickest(|| {
                 keeper.sync(1, &machine.leases());
                 keeper.expired(1)
@@ -137,3 +138,5 @@ fn main() {
         println!("| {} | {} |", columns[0][row].0, cells.collect::<Vec<_>>().join(" | "));
     }
 }
+
+//~ quickest>fastest applied>time_apply began>started

@@ -33,7 +33,8 @@ struct Scenario {
     bwlimit_mbit_per_s: u32,
     /// The round trip between nodes of different sites.
     site_rtt_ms: u32,
-    /// Whether every request of a listener may go to another node, as with HLS. All nodes then hold its mount.
+    /// Whether each request of a listener may go to a different node, as with HLS. All nodes then hold the listener's
+    /// mount.
     listeners_roam: bool,
 }
 
@@ -66,7 +67,7 @@ struct Work {
     listeners: u32,
     /// The mounts that the node holds.
     logs: usize,
-    /// The streams that it sends to other nodes.
+    /// The streams that the node sends to other nodes.
     copies: usize,
     most_copies_of_a_mount: usize,
 }

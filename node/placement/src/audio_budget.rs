@@ -1,21 +1,21 @@
-//! How much audio one TCP connection between two nodes is given.
+//! Limits the audio that is sent over one TCP connection between two nodes.
 //!
 //! Under CUBIC, one connection carries about `1.22 × segment size / (round trip × √loss)` (Mathis et al. 1997), whatever the link's
 //! bandwidth: 0.9 Mbit/s at 150 ms and 1 % loss. So a distant peer gets several connections.
 
 use std::time::Duration;
 
-/// Connections for audio from one peer. At 150 ms and 1 % loss they carry about 25 Mbit/s.
+/// The maximum number of audio connections from one peer. At 150 ms and 1 % loss they carry about 25 Mbit/s.
 pub const CONNECTIONS_MAX: usize = 32;
 
 /// The formula's numerator for segments of 1,400 bytes, in bits.
 const WINDOW_BITS: u64 = 1_400 * 8 * 122 / 100;
-/// The loss that is planned for even where none was measured, because it comes without warning.
+/// The loss that is assumed even if none was measured, because loss starts without warning.
 const LOSS_PPM_MIN: u32 = 10_000;
-/// A connection gets this fraction of what it can carry, so that it catches up quickly after a loss.
+/// A connection's budget is its capacity divided by this factor, so that it catches up quickly after a loss.
 const HEADROOM: u64 = 4;
 
-/// The bits per second that a connection is given on a link.
+/// The bits per second that one connection may carry on a link.
 #[must_use]
 pub fn budget_bits_per_s(round_trip: Duration, loss_ppm: u32) -> u64 {
     let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX).max(1);
@@ -23,7 +23,8 @@ pub fn budget_bits_per_s(round_trip: Duration, loss_ppm: u32) -> u64 {
     WINDOW_BITS * 1_000_000 / HEADROOM / root_of_loss_permille / round_trip_ms
 }
 
-/// Which of the connections with these loads takes another stream; `None` for a new connection.
+/// The index of the connection that takes another stream, given each connection's load; `None` to open a new
+/// connection.
 #[must_use]
 pub fn place(loads: &[u64], stream: u64, budget: u64) -> Option<usize> {
     let (index, least) = loads.iter().copied().enumerate().min_by_key(|(_, load)| *load)?;

@@ -13,14 +13,16 @@ use crate::{
     seeded_hash::Dice,
 };
 
-/// A node and its weight: the number of listeners that it has room for.
+/// A node and its weight for load balancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weighted {
+    /// The node.
     pub node: NodeId,
+    /// The number of further listeners that the node has capacity for.
     pub weight: u64,
 }
 
-/// How many more listeners a node can take, by the scarcest resource that the policy looks at; `None` for any number.
+/// How many more listeners a node can take, by the scarcest resource that the policy considers; `None` if unlimited.
 fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes_per_s: u64) -> Option<u64> {
     let max_clients = member.public.max_clients;
     let by_clients = (max_clients > 0).then(|| u64::from(max_clients.saturating_sub(load.listeners)));
@@ -36,8 +38,9 @@ fn free_capacity(policy: &LbPolicy, member: &Member, load: &Load, listener_bytes
     policy.filters.iter().filter_map(bound).min()
 }
 
-/// The weights of these nodes for listeners of a bit rate, which is 0 if it is unknown. A node without limits weighs as much as the
-/// largest with one. If all are full, they weigh the same: a full node can still redirect a listener, or tell it to retry.
+/// The weights of these nodes for listeners of a bit rate (0 if unknown). An unlimited node gets the largest weight of
+/// any limited node. If all nodes are full, they get equal weights: a full node can still redirect a listener, or tell
+/// it to retry.
 pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s: u64) -> Vec<Weighted> {
     const UNLIMITED: u64 = u64::MAX;
     let (unreported, each) = (Load::default(), listener_bytes_per_s(bits_per_s));
@@ -53,7 +56,7 @@ pub fn weigh(view: &ClusterView, policy: &LbPolicy, nodes: &[NodeId], bits_per_s
     nodes
 }
 
-/// Removes one node, chosen with a probability in proportion to its weight.
+/// Removes and returns a random node, chosen with a probability proportional to its weight.
 pub fn draw(from: &mut Vec<Weighted>, dice: &mut Dice) -> Option<NodeId> {
     let mut point = dice.below(from.iter().map(|it| it.weight).sum());
     let at = from.iter().position(|it| {
@@ -64,7 +67,7 @@ pub fn draw(from: &mut Vec<Weighted>, dice: &mut Dice) -> Option<NodeId> {
     (!from.is_empty()).then(|| from.swap_remove(at.unwrap_or(0)).node)
 }
 
-/// These nodes in the order that the policy gives, without those that it excludes.
+/// Orders the nodes by the policy, and drops the nodes that the policy excludes.
 fn ranked(
     view: &ClusterView,
     policy: &LbPolicy,
@@ -74,7 +77,7 @@ fn ranked(
 ) -> impl Iterator<Item = NodeId> + use<> {
     let (mut dice, mut nodes, policy) = (Dice::new(seed), weigh(view, policy, nodes, bits_per_s), policy.policy);
     nodes.retain(|it| it.weight > 0);
-    // Nodes of one weight come in any order.
+    // Break ties between equal weights at random.
     dice.shuffle(&mut nodes);
     std::iter::from_fn(move || {
         let among = match policy {
@@ -122,8 +125,8 @@ fn best_among(
     best
 }
 
-/// The node to which this one redirects a listener that it has only `room` for; `None` if no other node is better off.
-/// `is_reachable` says whether the listener can connect to a node.
+/// The node to redirect a listener to, given this node's `room`; `None` if no other node has more room.
+/// `is_reachable` returns whether the listener can connect to a node.
 #[must_use]
 pub fn redirect_target(
     view: &ClusterView,
@@ -146,22 +149,22 @@ pub fn redirect_target(
     best_among(view, &view.settings.lb_policy, mount, &nodes, 1, seed).first().copied()
 }
 
-/// What speaks for and against a node where a mount's listeners are sent.
+/// How the load balancer rates one node for a mount's listeners.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explained {
     /// The node.
     pub node: NodeId,
-    /// Why it is not fit for new listeners.
+    /// Why the node is not eligible for new listeners, if it is not.
     pub unfit: Option<Unfit>,
-    /// Whether it takes in the mount's frames.
+    /// Whether the node is receiving the mount's frames.
     pub has_log: bool,
-    /// Its weight, in per cent of the largest.
+    /// The node's weight, as a percentage of the largest weight.
     pub score_percent: u64,
-    /// How many of a hundred listeners are sent there first.
+    /// The percentage of listeners that are sent to this node first.
     pub share_percent: u32,
 }
 
-/// Explains where a mount's listeners are sent now: by asking a thousand times.
+/// Estimates how a mount's listeners are currently distributed, by running the load balancer 1,000 times.
 #[must_use]
 pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<Explained> {
     const TIMES: u32 = 1_000;
@@ -181,8 +184,8 @@ pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<
     explained.collect()
 }
 
-/// The URL at which a node serves a mount: by its name in the domain where it has one, else by its first address
-/// (IPv4 first). `None` where it has neither.
+/// The URL at which a node serves a mount. The host is the node's name in the domain, or else its first address (IPv4
+/// preferred). `None` if the node has neither.
 #[must_use]
 pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<String> {
     url_at(member, domain, member.public.http_port, mount)
@@ -194,7 +197,7 @@ pub fn base_url(member: &Member, domain: &str) -> Option<String> {
     base_url_at(member, domain, member.public.http_port)
 }
 
-/// As [`listen_url`], at any port.
+/// [`listen_url`] with a given port.
 pub fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
     Some(base_url_at(member, domain, port)? + &url_path(mount))
 }
@@ -214,3 +217,5 @@ fn base_url_at(member: &Member, domain: &str, port: u16) -> Option<String> {
 
 #[cfg(test)]
 mod tests;
+
+//~ Explained>NodeRating Weighted#0>WeightedNode unfit>ineligible dice>rng heard>report TIMES>TRIALS explained>ratings

@@ -1,6 +1,7 @@
 //! The bandwidth that a node's listeners need, and whether `--bwlimit` has room for another.
 //!
-//! The need is computed from bit rates. A measured rate would lag behind a crowd, and cannot exceed what a congested link carries.
+//! The demand is computed from bit rates. A measured rate would lag behind a surge of listeners, and cannot exceed what
+//! a congested link carries.
 
 mod ledger;
 #[cfg(test)]
@@ -16,18 +17,19 @@ use crate::{ClusterView, Load, fitness::FULL_PERCENT};
 const ASSUMED_BITS_PER_S: u64 = 128_000;
 /// Ethernet, IP and TCP headers add 6 to 8 % to the audio. The rest is for TLS, titles and retransmissions.
 const OVERHEAD_PERCENT: u64 = 10;
-/// From this share of the limit on, an address that has many listeners gets no more, as with `--max-clients`.
+/// From this percentage of the limit, an address that already has many listeners gets no more, as with `--max-clients`.
 const SCARCE_PERCENT: u64 = 75;
-/// Players that already listen are served up to this share. It uses the part of the overhead that is rarely needed.
+/// Players that are already listening are served up to this percentage of the limit. The excess comes from the part of
+/// the overhead that is rarely needed.
 const OVERDRAFT_PERCENT: u64 = 105;
 
-/// A rate of payload with the overhead of the network.
+/// Adds the network overhead to a payload rate.
 #[must_use]
 pub fn with_overhead(bytes_per_s: u64) -> u64 {
     bytes_per_s.saturating_mul(100 + OVERHEAD_PERCENT) / 100
 }
 
-/// What one listener needs on the wire. A bit rate of 0 is an unknown one.
+/// The bandwidth that one listener needs on the wire. A bit rate of 0 means unknown.
 #[must_use]
 pub fn listener_bytes_per_s(bits_per_s: u64) -> u64 {
     with_overhead(if bits_per_s == 0 { ASSUMED_BITS_PER_S } else { bits_per_s }.div_ceil(8))
@@ -45,31 +47,32 @@ pub fn reported_bits_per_s(view: &ClusterView, mount: &MountName) -> u64 {
 pub struct Limit {
     /// 0 for no limit.
     pub mbit_per_s: u32,
-    /// Whether neither the operator nor the network device gave it. A guess redirects listeners, but never refuses one.
+    /// Whether the limit is a guess, because neither the operator nor the network device supplied it. A guessed limit
+    /// redirects listeners, but never refuses one.
     pub is_guess: bool,
 }
 
 /// Whether a node has room for one more listener, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
-    /// It has.
+    /// The node has room for any listener.
     Free,
-    /// Only in its reserve, which is for listeners that cannot go to a node with free room.
+    /// Only the reserve is left, which is for listeners that cannot go to a node with free room.
     Reserve,
-    /// Only for a player that already listens, and comes from another node.
+    /// The node accepts only a player that is already listening and comes from another node.
     Overdraft,
-    /// It has none.
+    /// The node accepts no listener.
     Exhausted,
 }
 
 impl Limit {
-    /// The limit of a node, as the others see it.
+    /// A node's limit, from its member record and its load report.
     #[must_use]
     pub fn of(member: &Member, load: &Load) -> Self {
         Self { mbit_per_s: member.public.bwlimit_mbit_per_s, is_guess: load.bwlimit_is_guess }
     }
 
-    /// `None` for no limit.
+    /// The limit in bytes per second; `None` for no limit.
     #[must_use]
     pub fn bytes_per_s(self) -> Option<u64> {
         (self.mbit_per_s > 0).then(|| u64::from(self.mbit_per_s) * 125_000)
@@ -102,7 +105,8 @@ impl Limit {
     }
 }
 
-/// What a node needs or sends, whichever is more. What it sends includes the traffic of other programs.
+/// The larger of a node's computed demand and its measured rate. The measured rate includes the traffic of other
+/// programs.
 #[must_use]
 pub fn used_bytes_per_s(load: &Load) -> u64 {
     load.sent_bytes_per_s.max(load.needed_bytes_per_s.unwrap_or(0))

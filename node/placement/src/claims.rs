@@ -19,7 +19,8 @@ pub const EXPIRY_MS: u64 = 10_000;
 /// One node's reports, by mount.
 pub type ClaimReports = BTreeMap<MountName, ClaimReport>;
 
-/// A node's report on the claims on one mount. Versions meet here: a missing field has its default.
+/// A node's report on the claims on one mount. Nodes of different releases exchange it, so a missing field has its
+/// default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClaimReport {
@@ -95,7 +96,7 @@ impl Reported {
         for (node, mount, report) in self.current(stored) {
             let is_newer = |claim: &Claim| origins.get(mount).is_none_or(|present| present.epoch < claim.epoch);
             let own = report.claim().filter(|claim| claim.origin.node == node);
-            // A holder's own word counts while it can be reached.
+            // A relayed claim counts only while its holder is unreachable.
             let is_needed =
                 |origin: &Arc<Origin>| self.unreachable.contains(&origin.node) && !self.unreachable.contains(&node);
             let relayed = report
@@ -110,7 +111,8 @@ impl Reported {
         origins
     }
 
-    /// A reported lease replaces the stored one that its node saw, and is replaced by any lease that was stored later.
+    /// A reported lease replaces the stored lease that its node saw. Any lease that was stored later replaces the
+    /// reported one.
     fn transcoders(&self, stored: &Catalog) -> SharedMap<MountName, Transcoding> {
         let mut transcoders = stored.transcoders.clone();
         for (mount, _) in stored.transcoders.iter().filter(|(_, lease)| self.is_gone(lease.node)) {
@@ -127,23 +129,24 @@ impl Reported {
     }
 }
 
-/// The claims that a node passes on, given the loads of the other nodes that it reaches: those whose holder has a broken link to
-/// one of them. Without this, both ends of that link would play their own programme.
+/// The claims that a node relays, given the loads of the other nodes that it reaches. A claim is relayed if its holder
+/// has a broken link to one of those nodes. Otherwise both ends of that link would play their own programme.
 #[must_use]
 pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, Arc<Origin>> {
     let links = reachable.iter().flat_map(|(node, load)| load.unreached.keys().map(|other| [*node, *other]));
     let ends: BTreeSet<NodeId> = links.filter(|[_, other]| reachable.contains_key(other)).flatten().collect();
     let reports = ends.iter().filter_map(|node| reachable.get(node)).flat_map(|load| load.claims.iter());
     let mut held: Vec<_> = reports.filter_map(|(mount, report)| Some((mount.clone(), report.held.clone()?))).collect();
-    // Of several on one mount, the last one stays in the map.
+    // Of several claims on one mount, the one with the highest epoch stays in the map.
     held.sort_by_key(|(_, origin)| origin.epoch);
     held.into_iter().collect()
 }
 
 /// Whether a holder that finds a claim with a higher epoch should try to claim the mount again.
 ///
-/// That claim may come from the other side of a partition. `is_fenced` means that its node has asked this one first, so it is an
-/// orderly takeover. The new attempt follows the usual rules: it wins by priority, or if the rival has no working source.
+/// The rival claim may come from the other side of a partition. `is_fenced` means that the rival's node contacted this
+/// node first, so the takeover was orderly. The new attempt follows the usual rules: it wins by priority, or if the
+/// rival has no working source.
 #[must_use]
 pub fn may_contest(own: &Origin, rival: &Origin, is_fenced: bool, is_sending: bool) -> bool {
     !is_fenced && is_sending && !own.is_fallback() && rival.node != own.node && rival.priority <= own.priority
@@ -229,7 +232,7 @@ mod tests {
         assert!(to_relay(&[load(2, &[9]), load(4, &[])].into()).is_empty(), "node 9 is unreachable for all");
         let relayed = to_relay(&[load(2, &[4]), load(4, &[])].into()).remove(&name("/a"));
         let by_third = reported(&[(3, ClaimReport { created: 3, relayed, ..ClaimReport::default() })]);
-        assert_eq!(holder(&by_third), Some(1), "node 4 can be asked itself");
+        assert_eq!(holder(&by_third), Some(1), "node 4 is directly reachable");
         assert_eq!(holder(&Reported { unreachable: vec![4], ..by_third.clone() }), Some(4));
         assert_eq!(holder(&Reported { unreachable: vec![3, 4], ..by_third }), Some(1));
     }
@@ -252,3 +255,5 @@ mod tests {
         assert!(!may_contest(&fallback, &live, false, true));
     }
 }
+
+//~ Reported>ClaimInputs

@@ -1,17 +1,17 @@
-//! Whose clock is right: the one that most voters' clocks agree with.
+//! Compares the nodes' clocks. The correct time is the one that a majority of the voters agrees on.
 
 use autoradio_machine::NodeId;
 
 use crate::{ClusterView, fitness::is_alive};
 
-/// Clocks that are no further apart agree: certificates are valid from a day before they are made.
+/// Clocks agree if they differ by at most this much. Certificates are backdated by one day, so they tolerate it.
 pub const AGREE_MS: u64 = 24 * 3_600 * 1_000;
 
-/// A clock that is so far from the others' is told of. What others say is a second old, and more where they are busy.
+/// A clock offset is reported from this size. Reported clock readings are a second old, or more on a busy node.
 const FAR_MS: u64 = 60_000;
 
-/// The time that a majority of the voters agrees on, by what their clocks show at one moment; `None` where too few were
-/// heard, or do not agree.
+/// The time that a majority of the voters agrees on, given simultaneous readings of their clocks; `None` if there are
+/// too few readings or they disagree.
 #[must_use]
 pub fn agreed_ms(shown_ms: &[u64], voters: usize) -> Option<u64> {
     let mut shown = shown_ms.to_vec();
@@ -21,7 +21,8 @@ pub fn agreed_ms(shown_ms: &[u64], voters: usize) -> Option<u64> {
     (apart <= AGREE_MS).then_some(first + apart / 2)
 }
 
-/// How far a clock is from the others' middle (ahead: positive); of two in the middle, from the nearer one.
+/// A clock's offset from the median of the other clocks, positive if it is ahead. Of two middle values, the nearer one
+/// is used.
 #[must_use]
 pub fn off_ms(own_ms: u64, others_ms: &[u64]) -> i64 {
     let mut others = others_ms.to_vec();
@@ -32,25 +33,24 @@ pub fn off_ms(own_ms: u64, others_ms: &[u64]) -> i64 {
     apart.min_by_key(|apart| apart.unsigned_abs()).unwrap_or(0)
 }
 
-/// What the clock of a node that lives shows now; `None` where it says nothing.
+/// The estimated current reading of a node's clock; `None` if the node is unreachable or does not report its clock.
 #[must_use]
 pub fn shown_ms(view: &ClusterView, node: NodeId) -> Option<u64> {
     let heard = view.loads.get(&node).filter(|_| is_alive(view, node))?;
     (heard.load.clock_ms > 0).then(|| heard.load.clock_ms.saturating_add(heard.age_ms))
 }
 
-/// What is wrong with a node's clock, beside those of the other members that live; `None` where it is right, or says
-/// nothing.
+/// Describes a node's clock offset from the other reachable members; `None` if the offset is small or unknown.
 #[must_use]
 pub fn complaint(view: &ClusterView, node: NodeId) -> Option<String> {
     let others = view.catalog.members.keys().filter(|id| **id != node);
     let others: Vec<_> = others.filter_map(|id| shown_ms(view, *id)).collect();
     let off_ms = off_ms(shown_ms(view, node)?, &others);
     let way = if off_ms > 0 { "ahead of" } else { "behind" };
-    (off_ms.unsigned_abs() >= FAR_MS).then(|| format!("{} {way} the others'", span(off_ms.unsigned_abs())))
+    (off_ms.unsigned_abs() >= FAR_MS).then(|| format!("{} {way} the other nodes", span(off_ms.unsigned_abs())))
 }
 
-/// `3 min`, `5 h`, `80 days`.
+/// Formats a duration as `3 min`, `5 h` or `80 days`.
 fn span(ms: u64) -> String {
     match (ms + 30_000) / 60_000 {
         minutes @ 0..=119 => format!("{minutes} min"),
@@ -70,15 +70,15 @@ mod tests {
     #[test]
     fn most_clocks_are_right() {
         assert_eq!(agreed_ms(&[NOW], 1), Some(NOW));
-        assert_eq!(agreed_ms(&[NOW + 80 * DAY, NOW, NOW + 10], 3), Some(NOW + 5), "one is 80 days ahead");
-        assert_eq!(agreed_ms(&[0, NOW, NOW], 3), Some(NOW), "one was never set");
-        assert_eq!(agreed_ms(&[NOW, NOW + DAY], 2), Some(NOW + DAY / 2), "as far apart as may be");
+        assert_eq!(agreed_ms(&[NOW + 80 * DAY, NOW, NOW + 10], 3), Some(NOW + 5), "one clock is 80 days ahead");
+        assert_eq!(agreed_ms(&[0, NOW, NOW], 3), Some(NOW), "one clock was never set");
+        assert_eq!(agreed_ms(&[NOW, NOW + DAY], 2), Some(NOW + DAY / 2), "the largest allowed difference");
         assert_eq!(agreed_ms(&[NOW, NOW, 5, 6, NOW + 2], 5), Some(NOW + 1));
     }
 
     #[test]
     fn where_no_majority_agrees_nobody_is_right() {
-        assert_eq!(agreed_ms(&[NOW], 3), None, "two were not heard");
+        assert_eq!(agreed_ms(&[NOW], 3), None, "two readings are missing");
         assert_eq!(agreed_ms(&[NOW, NOW + DAY + 1], 2), None);
         assert_eq!(agreed_ms(&[0, NOW, NOW + 80 * DAY], 3), None);
         assert_eq!(agreed_ms(&[], 0), None);
@@ -103,10 +103,12 @@ mod tests {
         let all = |it: &Example| [1, 2, 3].map(|id| complaint(&it.view, id));
         assert_eq!(all(&it), [None, None, None]);
         it.load(3).clock_ms = NOW + 80 * DAY;
-        assert_eq!(all(&it), [None, None, Some("80 days ahead of the others'".into())]);
+        assert_eq!(all(&it), [None, None, Some("80 days ahead of the other nodes".into())]);
         it.load(3).clock_ms = NOW - 3 * 3_600_000;
-        assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the others'"));
+        assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the other nodes"));
         it.load(3).clock_ms = 0;
-        assert_eq!(all(&it), [None, None, None], "an older version says nothing");
+        assert_eq!(all(&it), [None, None, None], "an older release does not report its clock");
     }
 }
+
+//~ AGREE_MS>SKEW_MAX_MS FAR_MS>SKEW_WARNING_MS shown_ms#0>readings_ms shown_ms#2>reading_ms shown>readings off_ms>offset_ms complaint>describe_skew span>format_duration way>direction heard#0>report most_clocks_are_right>majority_of_clocks_decides where_no_majority_agrees_nobody_is_right>no_time_without_an_agreeing_majority who_is_off_is_known_among_three_and_both_are_told_among_two>three_nodes_identify_the_wrong_clock_and_two_blame_both a_complaint_says_how_far_and_which_way>skew_description_has_size_and_direction

@@ -1,5 +1,4 @@
-//! What the log says of the cluster: once when a node goes and once when it is back, once when a majority is missing and once
-//! when there is one again.
+//! Log lines about changes in the cluster: one when a node or the majority is lost, and one when it returns.
 
 use std::collections::BTreeMap;
 
@@ -11,42 +10,42 @@ use crate::{
     label::{node_label, node_labels},
 };
 
-/// How long a member may be silent after this node's start: its first report comes within a second or two.
+/// How long to wait for a member's first report after this node starts. It normally arrives within two seconds.
 const FIRST_MS: u64 = 10_000;
 
-/// How long there may be no leader: an election takes under a second.
+/// How long the cluster may have no leader before that is logged. An election takes less than a second.
 const LEADERLESS_MS: u64 = 3_000;
 
-/// A line of the log.
+/// A line to log, with its level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Line {
-    /// Something is to be mended.
+    /// A problem has started.
     Warn(String),
-    /// It is mended.
+    /// A problem has ended.
     Info(String),
 }
 
-/// What was last seen of a node.
+/// The last known state of a peer.
 #[derive(Clone, Copy, Debug)]
 enum Seen {
-    /// Nothing yet, since then.
+    /// No report has arrived yet. Holds the time at which the wait began.
     Nothing(u64),
-    /// It lives.
+    /// The peer is reachable.
     Here,
-    /// Not any more, since then.
+    /// The peer has been unreachable since this time.
     Away(u64),
 }
 
-/// What the log has said so far.
+/// Remembers the logged state, so that each change is logged once.
 #[derive(Clone, Debug, Default)]
 pub struct Chronicle {
     nodes: BTreeMap<NodeId, Seen>,
-    /// Since when there is no majority, and whether it was said.
+    /// When the majority was lost, and whether that was logged.
     minority: Option<(u64, bool)>,
 }
 
 impl Chronicle {
-    /// What is new in a view at `now_ms`, by a clock that only goes forward.
+    /// Returns the lines for the changes since the previous call. `now_ms` is monotonic.
     pub fn look(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Line> {
         self.nodes.retain(|id, _| view.catalog.members.contains_key(id));
         let mut lines = Vec::new();
@@ -56,17 +55,17 @@ impl Chronicle {
             let next = match (*seen, is_alive(view, member.id)) {
                 (Seen::Away(since), true) => {
                     let passed = seconds(now_ms, since);
-                    lines.push(Line::Info(format!("{who} is back, after {passed} s")));
+                    lines.push(Line::Info(format!("{who} is reachable again after {passed} s")));
                     Seen::Here
                 }
                 (_, true) => Seen::Here,
                 (Seen::Here, false) => {
-                    lines.push(Line::Warn(format!("{who} does not answer any more; what it had goes on elsewhere")));
+                    lines.push(Line::Warn(format!("{who} is unreachable; other nodes take over its work")));
                     Seen::Away(now_ms)
                 }
-                // One that was added and has not started is nobody's loss.
+                // A member that was added but has never started is not a failure.
                 (Seen::Nothing(since), false) if !member.client_urls.is_empty() && now_ms >= since + FIRST_MS => {
-                    lines.push(Line::Warn(format!("{who} has not been heard since this node started")));
+                    lines.push(Line::Warn(format!("{who} has been unreachable since this node started")));
                     Seen::Away(since)
                 }
                 (seen, false) => seen,
@@ -81,7 +80,8 @@ impl Chronicle {
         if view.quorum || view.voters.is_empty() {
             let (since, said) = self.minority.take()?;
             let passed = seconds(now_ms, since);
-            return said.then(|| Line::Info(format!("a majority is back, after {passed} s: changes are taken again")));
+            return said
+                .then(|| Line::Info(format!("the majority is back after {passed} s; changes are accepted again")));
         }
         let (since, said) = self.minority.get_or_insert((now_ms, false));
         if *said || now_ms < *since + LEADERLESS_MS {
@@ -93,7 +93,7 @@ impl Chronicle {
         let waits =
             if silent.is_empty() { String::new() } else { format!("; waiting for {}", node_labels(view, &silent)) };
         Some(Line::Warn(format!(
-            "no majority of the {} voters is in reach{waits}. {}",
+            "no majority of the {} voters is reachable{waits}. {}",
             view.voters.len(),
             crate::health::without_majority(view)
         )))
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
     use crate::example::Example;
 
-    /// What is said while the view is looked at twice a second, for so long.
+    /// Polls twice a second for `for_ms`, and returns the logged lines.
     fn watch(chronicle: &mut Chronicle, it: &Example, now_ms: &mut u64, for_ms: u64) -> Vec<Line> {
         let end = *now_ms + for_ms;
         let mut lines = Vec::new();
@@ -125,10 +125,13 @@ mod tests {
         let (mut it, mut said, mut now) = (Example::nodes(3), Chronicle::default(), 1_000);
         assert_eq!(watch(&mut said, &it, &mut now, 60_000), []);
         it.heard(3).age_ms = 9_000;
-        let went = "host3 does not answer any more; what it had goes on elsewhere";
+        let went = "host3 is unreachable; other nodes take over its work";
         assert_eq!(watch(&mut said, &it, &mut now, 120_000), [Line::Warn(went.into())]);
         it.heard(3).age_ms = 0;
-        assert_eq!(watch(&mut said, &it, &mut now, 60_000), [Line::Info("host3 is back, after 120 s".into())]);
+        assert_eq!(
+            watch(&mut said, &it, &mut now, 60_000),
+            [Line::Info("host3 is reachable again after 120 s".into())]
+        );
     }
 
     #[test]
@@ -138,7 +141,7 @@ mod tests {
         it.view.loads.remove(&3);
         it.member(3).client_urls.clear();
         assert_eq!(watch(&mut said, &it, &mut now, FIRST_MS), []);
-        let silent = "host2 has not been heard since this node started";
+        let silent = "host2 has been unreachable since this node started";
         assert_eq!(watch(&mut said, &it, &mut now, 60_000), [Line::Warn(silent.into())]);
     }
 
@@ -146,7 +149,7 @@ mod tests {
     fn a_minority_says_once_what_it_cannot_do_and_once_that_it_can_again() {
         let (mut it, mut said, mut now) = (Example::nodes(3), Chronicle::default(), 1_000);
         it.view.quorum = false;
-        assert_eq!(watch(&mut said, &it, &mut now, LEADERLESS_MS), [], "an election is no news");
+        assert_eq!(watch(&mut said, &it, &mut now, LEADERLESS_MS), [], "an election is not logged");
         it.heard(2).age_ms = 4_000;
         let lines = watch(&mut said, &it, &mut now, 60_000);
         assert_eq!(lines.len(), 2, "{lines:?}");
@@ -155,6 +158,8 @@ mod tests {
         );
         it.view.quorum = true;
         let lines = watch(&mut said, &it, &mut now, 60_000);
-        assert_eq!(lines, [Line::Info("a majority is back, after 63 s: changes are taken again".into())]);
+        assert_eq!(lines, [Line::Info("the majority is back after 63 s; changes are accepted again".into())]);
     }
 }
+
+//~ Chronicle>ClusterLog chronicle>log look>poll Seen>PeerState seen>state Nothing>Unknown Here>Reachable Away>Unreachable FIRST_MS>FIRST_REPORT_TIMEOUT_MS LEADERLESS_MS>LEADERLESS_TIMEOUT_MS said#0>is_logged said#2>is_logged said#5>log said#9>log said#12>log who>name passed>elapsed_s is_silent>is_unreachable silent>unreachable went>lost it>cluster a_node_that_goes_and_comes_back_is_two_lines>loss_and_return_of_a_node_are_logged_once who_was_never_heard_is_named_once_if_it_has_ever_run>member_without_reports_is_logged_only_if_it_has_ever_started a_minority_says_once_what_it_cannot_do_and_once_that_it_can_again>loss_and_return_of_the_majority_are_logged_once

@@ -1,4 +1,4 @@
-//! `radioctl doctor`: from what the nodes measured to findings, each with its cure.
+//! The checks of `radioctl doctor`: turns the nodes' measurements into findings, each with its fix.
 
 mod delegation;
 mod links;
@@ -18,72 +18,72 @@ pub use self::{
 };
 use crate::{ClusterView, health::health, label::node_label};
 
-/// What a node found out about itself. Versions meet here, as in [`crate::Load`].
+/// A node's measurements of itself. Nodes of different releases exchange them, so a missing field has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Examination {
-    /// Its clock when it was asked and when it answered, in milliseconds since 1970.
+    /// The node's clock when it received the request and when it responded, in milliseconds since 1970.
     pub clock_ms: (u64, u64),
-    /// Files that it has open.
+    /// The number of open files.
     pub open_files: u64,
-    /// How many it may open.
+    /// The limit on open files.
     pub open_files_max: u64,
-    /// How many its options ask for.
+    /// The number of open files that the node's options require.
     pub open_files_wanted: u64,
-    /// What is left on the disk below its store.
+    /// The free space on the disk that holds the store.
     pub disk_available_bytes: u64,
-    /// What must be left for changes to be taken.
+    /// The free space below which the node refuses changes.
     pub disk_needed_bytes: u64,
-    /// What its Icecast says that it is, or why it says nothing; `None` where there is none.
+    /// Icecast's version string, or the error from querying it; `None` if the node has no Icecast.
     pub icecast: Option<Result<String, String>>,
-    /// Its certificates.
+    /// The certificates that the node presents or trusts.
     pub certificates: Vec<Certificate>,
-    /// The others' ports, each with why it was not reached, if so.
+    /// The probed ports of other nodes, each with an error if it was unreachable.
     pub ports: Vec<(Probe, Option<String>)>,
 }
 
 /// A certificate that a node presents or trusts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// Which: `the certificate for other nodes`.
+    /// A description, such as `the certificate for other nodes`.
     pub name: String,
-    /// From when until when it is valid, in seconds since 1970; `None` where it cannot be read.
+    /// The start and end of the validity period, in seconds since 1970; `None` if the certificate cannot be read.
     pub valid_s: Option<(i64, i64)>,
-    /// How to come by another.
+    /// Instructions for renewing the certificate.
     pub renewal: String,
 }
 
-/// A node's examination, as it came.
+/// The result of requesting one node's diagnostics.
 #[derive(Clone, Debug)]
 pub struct Examined {
-    /// This node's clock when it asked and when it had the answer, in milliseconds since 1970.
+    /// This node's clock when it sent the request and when it received the response, in milliseconds since 1970.
     pub asked_ms: (u64, u64),
-    /// The answer, or why there is none.
+    /// The response, or the error.
     pub answer: Result<Examination, String>,
 }
 
-/// How grave a finding is.
+/// How serious a finding is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// All is well.
+    /// The check passed.
     Ok,
-    /// It may be meant.
+    /// The state is unusual, but may be intended.
     Note,
-    /// It is to be mended.
+    /// The operator should fix it.
     Problem,
 }
 
-/// Something that was looked at.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// What it is about, in a word.
+    /// The subject of the check, in one word.
     pub topic: &'static str,
-    /// How grave it is.
+    /// How serious the finding is.
     pub severity: Severity,
     /// What was found.
     pub text: String,
-    /// What to do; empty where nothing is to be done, or the text says it.
+    /// How to fix it; empty if there is nothing to do, or if `text` already explains it.
     pub cure: String,
 }
 
@@ -101,7 +101,8 @@ impl Finding {
     }
 }
 
-/// Judges a cluster. `delegation` is what the outside has of its domain, or why that is not known; `None` without a domain.
+/// Runs all checks. `delegation` is the result of looking up the cluster's domain in public DNS; `None` without a
+/// domain.
 #[must_use]
 pub fn diagnose(
     view: &ClusterView,
@@ -111,12 +112,20 @@ pub fn diagnose(
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
     findings.push(match health.survival.can_lose {
-        0 => Finding::note("cluster", "It cannot lose a voter.", "Keep three nodes running: radioctl token create."),
-        some => Finding::ok("cluster", format!("It can lose {some} of {} voters.", view.voters.len())),
+        0 => Finding::note(
+            "cluster",
+            "The cluster loses its majority if a voter fails.",
+            "Keep three nodes running. To add one: radioctl token create.",
+        ),
+        some => Finding::ok(
+            "cluster",
+            format!("The cluster can survive the loss of {some} of {} voters.", view.voters.len()),
+        ),
     });
     for (id, why) in nodes.iter().filter_map(|(id, it)| Some((id, it.answer.as_ref().err()?))) {
-        let text = format!("{} could not be examined: {why}.", node_label(view, *id));
-        let cure = "See that autoradio-node runs there, in this version, and that its port 2380 is open to this node.";
+        let text = format!("{} could not be checked: {why}.", node_label(view, *id));
+        let cure =
+            "Check that autoradio-node runs there in the same version, and that this node can reach its port 2380.";
         findings.push(Finding::problem("cluster", text, cure));
     }
     findings.extend(delegation::judge(view, delegation));
@@ -125,3 +134,5 @@ pub fn diagnose(
     findings.extend(machine::judge(view, nodes));
     findings
 }
+
+//~ Examination>Diagnostics Examined>DiagnosticsResult asked_ms>request_times_ms answer>response cure>fix

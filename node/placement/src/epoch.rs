@@ -95,3 +95,5 @@ mod tests {
         }
     }
 }
+
+//~ heard>report

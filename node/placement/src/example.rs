@@ -8,12 +8,12 @@ use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicF
 
 use crate::{ClusterView, Heard, Load, MountLoad};
 
-/// A view that tests change at will.
+/// A cluster view that tests can modify.
 pub struct Example {
     pub view: ClusterView,
 }
 
-/// A mount's name.
+/// Parses a mount name.
 pub fn name(text: &str) -> MountName {
     MountName::parse(text).unwrap()
 }
@@ -24,7 +24,8 @@ pub fn mount() -> Mount {
 }
 
 impl Example {
-    /// Nodes 1 to n, named host1 to hostN, at 192.0.2.N and 2001:db8::N, all fit; node 1 leads and is "me".
+    /// Healthy nodes 1 to n, named host1 to hostN, at 192.0.2.N and 2001:db8::N. Node 1 is the leader and the local
+    /// node.
     pub fn nodes(n: u8) -> Self {
         let mut it = Self { view: ClusterView { me: 1, leader: Some(1), quorum: true, ..ClusterView::default() } };
         it.view.catalog.revision = 41;
@@ -78,7 +79,7 @@ impl Example {
         Arc::make_mut(&mut self.heard(id).load)
     }
 
-    /// A mount that node `origin` sends, whose log is at `seq` on `holders`.
+    /// Adds a mount whose origin is node `origin`, and whose log is at `seq` on `holders`.
     pub fn on_air(&mut self, path: &str, origin: NodeId, epoch: u64, seq: u64, holders: &[NodeId]) {
         self.mount(path);
         let claim = Claim {
@@ -118,3 +119,5 @@ impl Example {
         Arc::make_mut(mounts.entry(name(path)).or_insert_with(|| Arc::new(mount())))
     }
 }
+
+//~ heard>report it>example

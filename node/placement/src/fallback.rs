@@ -1,4 +1,4 @@
-//! What is heard of a mount while no source sends, and which node sees to it.
+//! Decides what a mount plays while no source is sending, and which node starts that fallback.
 
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
@@ -12,34 +12,36 @@ use crate::{
     task_assignment,
 };
 
-/// How long a mount is without a source before its fallback is heard, unless it is set.
+/// The default time without a source before a mount's fallback starts.
 pub const AFTER: Duration = Duration::from_secs(2);
 
-/// What a fallback's claim says for its source where one is connected to that node, whose sound is silent.
+/// The `source` of a fallback's claim when a source is connected to the same node but sends silence.
 pub const DEAD_AIR: &str = "fallback for dead air";
 
-/// Mounts are made of others over so many at most; longer chains are refused when they are made.
+/// The maximum length of a chain of mounts that feed each other. Longer chains are rejected when they are configured.
 const CHAIN_MAX: usize = 16;
 
-/// How long this mount is without a source before its fallback is heard.
+/// How long this mount must have no source before its fallback starts.
 #[must_use]
 pub fn after(mount: &Mount) -> Duration {
     mount.fallback_after_ms.map_or(AFTER, |ms| Duration::from_millis(ms.into()))
 }
 
-/// How long the mount's listeners are held without sound, at any port: its hold time, and until its fallback must have begun. One
-/// that is transcoded falls silent with its source, and waits for that one's fallback too; without a hold time of its own, also as long.
-/// `None` where there is no such mount.
+/// How long a mount's listeners stay connected without audio, on any port; `None` if the mount does not exist.
+///
+/// This is the mount's hold time, extended until its fallback must have started. A transcoded mount loses its audio
+/// together with its input, so it also waits for the input's fallback. Without a hold time of its own, it is held at
+/// least as long as its input.
 #[must_use]
 pub fn hold(view: &ClusterView, mount: &MountName) -> Option<Duration> {
     let mounts = &view.catalog.mounts;
     mounts.get(mount).map(|mount| hold_of(mount, mounts, &view.settings))
 }
 
-/// [`hold`] of one of these mounts, with these settings of the cluster.
+/// [`hold`] for explicitly given mounts and cluster settings.
 #[must_use]
 pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, settings: &ClusterSettings) -> Duration {
-    /// A fallback needs a moment to begin, also at another node.
+    /// The time that a fallback needs to start, possibly on another node.
     const MARGIN: Duration = Duration::from_secs(10);
     let own = |mount: &Mount| mount.hold_ms.map(|ms| Duration::from_millis(ms.into()));
     let chain =
@@ -48,7 +50,8 @@ pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, setting
     chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| after(mount) + MARGIN).fold(hold, Ord::max)
 }
 
-/// This node's turn to stand in: 0 for the first; the others wait a little longer each. `None` where it is no member that lives.
+/// This node's position in the order of nodes that start the fallback: 0 goes first, and each later node waits a little
+/// longer. `None` if this node is not a member.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
     let seed = hash(mount.as_str());
@@ -56,8 +59,8 @@ pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
     task_assignment::turn(view, |node| is_alive(view, node), rank)
 }
 
-/// Whether a living node takes in frames of this epoch, or of a newer one. A holder that is not heard here may be heard by others, of
-/// whom this node has its frames.
+/// Whether any reachable node receives frames of this epoch or a newer one. A holder that is unreachable from this node
+/// may still reach other nodes, which pass its frames on.
 #[must_use]
 pub fn is_heard(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
     let mut logs = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
@@ -86,15 +89,16 @@ pub fn is_programme(claim: &Claim) -> bool {
     !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
 }
 
-/// Whether `other` has audio that `mount` can play as its fallback. That may be a fallback itself, unless it could lead back to
-/// `mount`: two mounts would then repeat each other for ever.
+/// Whether `other` has audio that `mount` can play as its fallback. That audio may itself be a fallback, unless it
+/// could lead back to `mount`: the two mounts would then repeat each other forever.
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
     is_heard(view, other, claim.epoch) && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
 }
 
-/// Whether `target` is among the fallbacks of `start`, directly or not. More than [`CHAIN_MAX`] mounts are not searched, and count as yes.
+/// Whether `target` is a direct or indirect fallback of `start`. Returns true if the search exceeds [`CHAIN_MAX`]
+/// mounts.
 fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool {
     let (mut seen, mut open) = (BTreeSet::from([start]), vec![start]);
     while let Some(name) = open.pop() {
@@ -112,10 +116,10 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
     false
 }
 
-/// Refuses fallbacks that nobody could hear: those that are not there, and those whose format players cannot go on with.
+/// Validates a mount's fallbacks: each fallback mount must exist, and have a format that players can switch to.
 ///
 /// # Errors
-/// What is wrong, and what would be right.
+/// A message that names the problem and its fix.
 pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
     let other = mount.fallback.iter().filter_map(|fallback| match fallback {
         Fallback::Mount(other) => Some(other),
@@ -130,40 +134,38 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         }
         let settings = view.catalog.mounts.get(other);
         if settings.and_then(|other| other.relay.as_ref()).is_some_and(|relay| relay.on_demand) {
-            return Err(format!(
-                "{other} is fetched only while somebody listens: as a fallback it has to be there always"
-            ));
+            return Err(format!("{other} is an on-demand relay, but a fallback must be available at all times"));
         }
         if is_made_of(&view.catalog, other, name) {
-            return Err(format!("{other} is made of {name}: it falls silent with it"));
+            return Err(format!("{other} is transcoded from {name}, so it has no audio when {name} has none"));
         }
         let (own, its) = (format(view, name), format(view, other));
         if let (Some(own), Some(its)) = (own, its)
             && own != its
         {
             return Err(format!(
-                "players cannot go on from {own} ({name}) with {its} ({other}): a fallback has the same codec, sample rate and \
-                 channels. Make one by radioctl create-transcoding-mount, or give `silence`"
+                "players cannot switch from {own} ({name}) to {its} ({other}): a fallback must have the same codec, sample rate and \
+                channels. Create one with radioctl create-transcoding-mount, or use `silence`"
             ));
         }
     }
     Ok(())
 }
 
-/// Whether a mount is transcoded from the other one, if only by way of others.
+/// Whether `mount` is transcoded from `other`, directly or indirectly.
 fn is_made_of(catalog: &Catalog, mount: &MountName, other: &MountName) -> bool {
     let source = |mount: &MountName| Some(&catalog.mounts.get(mount)?.transcode.as_ref()?.source);
     successors(source(mount), |mount| source(mount)).take(CHAIN_MAX).any(|source| source == other)
 }
 
-/// What a mount is heard in, as the node says that has its source.
+/// A mount's audio format, as its origin reports it.
 fn format(view: &ClusterView, mount: &MountName) -> Option<String> {
     let claim = view.catalog.origins.get(mount)?;
     let log = view.loads.get(&claim.origin.node)?.load.mounts.get(mount)?;
     (!log.codec.is_empty()).then(|| without_bit_rate(&log.codec).to_owned())
 }
 
-/// `mp3 44100 Hz stereo` of `mp3 44100 Hz stereo 128 kbit/s`.
+/// Turns `mp3 44100 Hz stereo 128 kbit/s` into `mp3 44100 Hz stereo`.
 fn without_bit_rate(codec: &str) -> &str {
     match codec.strip_suffix(" kbit/s").and_then(|codec| codec.rsplit_once(' ')) {
         Some((codec, _)) => codec,
@@ -217,7 +219,7 @@ mod tests {
         assert_eq!(held_s(&it), Some(55));
     }
 
-    /// One link was broken, and a station that all others heard was chopped into pieces.
+    /// Regression test: one broken link caused dropouts in a stream that all other nodes received.
     #[test]
     fn what_others_hear_is_on_air() {
         let mut it = Example::nodes(3);
@@ -266,3 +268,5 @@ mod tests {
         }
     }
 }
+
+//~ AFTER>DEFAULT_DELAY after>delay is_heard>is_received heard#0>report heard#2>report heard#4>report is_made_of>is_transcoded_from made>transcode its>theirs it>cluster each_living_node_has_a_turn_of_its_own>each_reachable_node_has_a_distinct_turn a_transcoded_mounts_listeners_wait_for_its_source_as_that_ones_do>transcoded_mount_inherits_the_hold_of_its_input what_others_hear_is_on_air>mount_that_other_nodes_receive_is_on_air what_nobody_could_hear_is_refused>unplayable_fallbacks_are_rejected

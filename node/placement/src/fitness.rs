@@ -1,25 +1,25 @@
-//! Whether a node may be given new listeners.
+//! Decides whether a node is eligible for new listeners.
 
 use autoradio_machine::{Member, NodeId};
 
 use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behind_nat};
 
-/// A node that was not heard for so long is taken for dead; reports come each second, so two may be lost. Like
-/// the next limit it is for a LAN, and grows by [`crate::link::Link::grace_ms`].
+/// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. This
+/// timeout and the next are for a LAN, and grow by [`crate::link::Link::grace_ms`].
 pub const HEARD_LIMIT_MS: u64 = 3_000;
-/// A node that was not heard for so long has missed a report. With the half second that a view may be old, its death shows within two.
+/// A node has missed a report after this long. A view may be half a second old, so a death shows within two seconds.
 const PROMPT_LIMIT_MS: u64 = 1_400;
-/// A node is full at this share of its bounds, in per cent: listeners come faster than reports.
+/// A node counts as full at this percentage of its limits, because listeners can arrive faster than reports.
 pub const FULL_PERCENT: u64 = 90;
 
 /// Why a node gets no new listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unfit {
-    /// No such member.
+    /// The node is not a member.
     #[error("it is not a member")]
     Unknown,
-    /// Not heard in time; `None`: never.
-    #[error("it was not heard for {}", .0.map_or_else(|| "ever".to_owned(), |ms| format!("{} s", ms / 1000)))]
+    /// The node's last report is too old. Holds its age in milliseconds, or `None` if no report has ever arrived.
+    #[error("it has been unreachable {}", .0.map_or_else(|| "since this node started".to_owned(), |ms| format!("for {} s", ms / 1000)))]
     Silent(Option<u64>),
     /// Not ready yet, or stopping.
     #[error("it is not ready")]
@@ -30,21 +30,21 @@ pub enum Unfit {
     /// Cut off from the majority, and without audio for some mount.
     #[error("it has no majority, and no audio for some mounts")]
     Starved,
-    /// Listeners of the others would not reach it.
+    /// The node is behind NAT, so listeners on the internet could not reach it.
     #[error("it has only a private address, and others have public ones")]
     BehindNat,
-    /// At its bound of listeners.
+    /// The node has reached its listener limit.
     #[error("it has as many listeners as --max-clients allows")]
     ClientsFull,
-    /// At its bound of bandwidth.
+    /// The node has reached its bandwidth limit.
     #[error("its listeners need as much bandwidth as --bwlimit allows")]
     BandwidthFull,
 }
 
-/// Checks a node.
+/// Checks whether a node is eligible for new listeners.
 ///
 /// # Errors
-/// Why it is not fit; the gravest reason first.
+/// The most serious reason why it is not.
 pub fn fitness(view: &ClusterView, node: NodeId) -> Result<(), Unfit> {
     let member = view.catalog.members.get(&node).ok_or(Unfit::Unknown)?;
     let heard = view.loads.get(&node).ok_or(Unfit::Silent(None))?;
@@ -78,25 +78,25 @@ pub fn is_in_service(view: &ClusterView, node: NodeId) -> bool {
     matches!(fitness(view, node), Ok(()) | Err(Unfit::ClientsFull | Unfit::BandwidthFull))
 }
 
-/// Whether the node was heard of lately, fit or not.
+/// Whether the node has reported recently, eligible or not.
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|heard| heard.is_within(HEARD_LIMIT_MS, view.me))
 }
 
-/// Whether the node's last report came on time. For what is cheap to be wrong about, and dear to be late with.
+/// Whether the node's last report arrived on time. Use it where a false alarm is cheap and a late reaction is costly.
 #[must_use]
 pub fn is_prompt(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|heard| heard.is_within(PROMPT_LIMIT_MS, view.me))
 }
 
-/// Listeners as per cent of `--max-clients`; 0 where there is no bound.
+/// A node's listeners as a percentage of `--max-clients`; 0 if there is no limit.
 #[must_use]
 pub fn clients_percent(member: &Member, load: &Load) -> u64 {
     percent(u64::from(load.listeners), u64::from(member.public.max_clients))
 }
 
-/// What a node needs or sends, as per cent of `--bwlimit`; 0 where that is not known.
+/// A node's bandwidth use as a percentage of `--bwlimit`; 0 if the limit is unknown.
 #[must_use]
 pub fn bandwidth_percent(member: &Member, load: &Load) -> u64 {
     percent(used_bytes_per_s(load).saturating_mul(8), u64::from(member.public.bwlimit_mbit_per_s) * 1_000_000)
@@ -106,9 +106,10 @@ fn percent(part: u64, whole: u64) -> u64 {
     part.saturating_mul(100).checked_div(whole).unwrap_or(0)
 }
 
-/// The members to send people to, best kind first: the fit; if there are none, those that are merely full; then all
-/// that live; then all there are (a wrong view must not take the station off the air). Only members that `wanted`
-/// says yes to are looked at. In order of id.
+/// The members to send listeners to, in id order, among those that `wanted` accepts.
+///
+/// Returns the first group that is not empty: eligible nodes, full nodes, reachable nodes, all nodes. The last group
+/// exists because a wrong view must not take the station off the air.
 #[must_use]
 pub fn usable(view: &ClusterView, wanted: impl Fn(&Member) -> bool) -> Vec<NodeId> {
     let fit = |id| fitness(view, id).is_ok();
@@ -143,7 +144,7 @@ mod tests {
         it.heard(1).age_ms = 3_000;
         assert_eq!(fitness(&it.view(), 1), Err(Unfit::Silent(Some(3_000))));
         it.view.loads.remove(&1);
-        assert_eq!(fitness(&it.view(), 1).unwrap_err().to_string(), "it was not heard for ever");
+        assert_eq!(fitness(&it.view(), 1).unwrap_err().to_string(), "it has been unreachable since this node started");
         it.load(2).ready = false;
         assert_eq!(fitness(&it.view(), 2), Err(Unfit::NotReady));
         it.member(3).drained = true;
@@ -184,3 +185,5 @@ mod tests {
         assert_eq!(usable(&it.view(), |m| m.id == 3), [3]);
     }
 }
+
+//~ HEARD_LIMIT_MS>LIVENESS_TIMEOUT_MS PROMPT_LIMIT_MS>FRESH_REPORT_TIMEOUT_MS Unfit>IneligibleReason Silent>Unreachable fitness>eligibility is_prompt>has_fresh_report heard#0>report heard#7>report heard#9>report fit>eligible full_or_fit>in_service prompt>fresh it>cluster each_reason>ineligible_nodes_have_a_reason bounds>node_is_full_at_90_percent_of_a_limit somebody_is_always_usable>some_node_is_always_usable

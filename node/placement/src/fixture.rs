@@ -5,12 +5,12 @@ use std::sync::Arc;
 use crate::{ClusterView, Heard, Load, MountLoad};
 use autoradio_machine::{Claim, Member, Mount, MountName, Origin, PublicFace};
 
-/// Three voters; host1 leads and is the origin of `/live.ogg`, host2 has a log of it, too.
+/// Three voters. host1 is the leader and the origin of `/live.ogg`, and host2 has a copy of its log.
 #[must_use]
 pub fn view() -> ClusterView {
     let mut view =
         ClusterView { me: 2, leader: Some(1), voters: vec![1, 2, 3], quorum: true, ..ClusterView::default() };
-    let name = MountName::parse("/live.ogg").expect("it is a name");
+    let name = MountName::parse("/live.ogg").expect("the mount name is valid");
     for id in 1..=3_u64 {
         let public = PublicFace { version: "0.1.0".into(), ..PublicFace::default() };
         let member = Member { id, name: format!("host{id}"), public, ..Member::default() };

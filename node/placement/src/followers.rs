@@ -1,4 +1,4 @@
-//! Which nodes hold which mount's log, and whom they copy it from.
+//! Decides which nodes hold each mount's log, and which nodes they copy it from.
 
 use std::{
     cmp::Reverse,
@@ -14,10 +14,10 @@ use crate::{
     seeded_hash::{hash, mix},
 };
 
-/// At least so many nodes besides the origin hold a live mount's log.
+/// The minimum number of nodes besides the origin that hold a live mount's log.
 pub const FOLLOWERS: usize = 2;
 
-/// The living nodes as mounts are spread over them: what is the same for every mount is found out once.
+/// The reachable nodes that can be followers, with the per-node inputs of the ranking computed once for all mounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Spread(Vec<Place>);
 
@@ -29,14 +29,14 @@ struct Place {
 }
 
 impl Spread {
-    /// As a view has them.
+    /// Collects the reachable members of a view.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let living = view.catalog.members.keys().copied().filter(|id| is_alive(view, *id));
         Self(living.map(|node| Place { node, mixed: mix(node), unfit: fitness(view, node).is_err() }).collect())
     }
 
-    /// As it will be once this node is ready. A node copies these logs while it catches up.
+    /// Like [`Self::of`], but treats this node as ready. A node copies the resulting logs while it catches up.
     #[must_use]
     pub fn once_ready(view: &ClusterView) -> Self {
         let mut spread = Self::of(view);
@@ -46,8 +46,8 @@ impl Spread {
         spread
     }
 
-    /// The nodes that must hold the mount's log besides `origin`, whoever listens: highest random weight (Thaler and
-    /// Ravishankar 1998), so that a node's coming or going moves few logs. Fit nodes first, then others that live.
+    /// The nodes besides `origin` that must hold the mount's log, even without listeners. Eligible nodes come first.
+    /// Rendezvous hashing (Thaler and Ravishankar 1998) moves few logs when a node joins or leaves.
     #[must_use]
     pub fn followers(&self, mount: &MountName, origin: NodeId) -> Vec<NodeId> {
         let seed = hash(mount.as_str());
@@ -64,7 +64,7 @@ impl Spread {
     }
 }
 
-/// The mounts whose logs a node copies. What it hangs on is remembered, since most views differ in other things.
+/// The mounts that this node follows. The inputs are cached, because most new views do not change them.
 #[derive(Clone, Debug, Default)]
 pub struct Followed {
     me: NodeId,
@@ -74,7 +74,7 @@ pub struct Followed {
 }
 
 impl Followed {
-    /// Takes in what is new.
+    /// Recomputes the mounts if the nodes or the origins have changed.
     pub fn update(&mut self, view: &ClusterView) {
         let spread = Spread::once_ready(view);
         if spread == self.spread && self.origins.ptr_eq(&view.catalog.origins) && self.me == view.me {
@@ -88,14 +88,14 @@ impl Followed {
         *self = Self { me: view.me, spread, origins: view.catalog.origins.clone(), mounts };
     }
 
-    /// Whether this node copies a mount's log though nobody may hear it here.
+    /// Whether this node copies a mount's log even without local listeners.
     #[must_use]
     pub fn follows(&self, mount: &MountName) -> bool {
         self.mounts.contains(mount)
     }
 
-    /// The mounts whose logs this node must copy from others: live mounts that it follows, and all that somebody hears here.
-    /// Mounts that it is the origin of itself are not among them. A log that is no longer desired may still be kept for the
+    /// The mounts whose logs this node must copy: the live mounts that it follows, and all mounts with local listeners.
+    /// Mounts that originate on this node are excluded. A log that is no longer desired may still be kept for the
     /// mount's hold time.
     #[must_use]
     pub fn desired_logs(&self, view: &ClusterView, heard_here: &BTreeSet<MountName>) -> BTreeSet<MountName> {
@@ -105,8 +105,8 @@ impl Followed {
     }
 }
 
-/// The nodes to subscribe to the mount at, best first: the origin if it lives, then whoever has most of the log, then
-/// (in the same order) nodes that were not heard lately. Never `me`.
+/// The nodes from which to subscribe to the mount, best first: the origin if it is reachable, then the reachable nodes
+/// with the newest frames, then the unreachable nodes in the same order. Never includes `me`.
 #[must_use]
 pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeId> {
     let origin = view.catalog.origins.get(mount).map(|claim| claim.origin.node);
@@ -116,7 +116,7 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
         .filter_map(|(id, heard)| heard.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
         .collect();
     if let Some(origin) = origin {
-        // It may have claimed the mount after its last report.
+        // The origin may have claimed the mount after its last report.
         found.entry(origin).or_insert((0, 0));
     }
     let mut nodes: Vec<(NodeId, (u64, u64))> =
@@ -128,8 +128,9 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
     nodes.into_iter().map(|(id, _)| id).collect()
 }
 
-/// Whether the other nodes have a mount's log up to this (epoch, sequence). Then its segment outlives this node, and a player whose
-/// next request comes to another is not kept waiting. Once it `is_overdue`, one other node is enough: a slow one holds up nobody.
+/// Whether the other nodes have a mount's log up to this (epoch, sequence). The segment then survives this node, and a
+/// player whose next request goes to another node does not have to wait. Once `is_overdue`, one other node is enough,
+/// so that a slow node delays no player.
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
@@ -169,7 +170,7 @@ mod tests {
             assert_eq!(found.len(), FOLLOWERS);
             assert!(found[0] != found[1] && !found.contains(&1));
             found.iter().for_each(|id| *shares.entry(*id).or_insert(0) += 1);
-            // A node that is not among them can go without moving any.
+            // The loss of a node that is not a follower changes no follower.
             let mut smaller = Example::nodes(10);
             let gone = (2..=10).find(|id| !found.contains(id)).unwrap();
             smaller.heard(gone).age_ms = 60_000;
@@ -246,3 +247,5 @@ mod tests {
         assert!(upstreams(&it.view, &name("/b"), 5).is_empty());
     }
 }
+
+//~ Spread>FollowerPool spread>pool Place>Candidate place>candidate mixed>id_hash unfit>is_ineligible living>reachable Followed>FollowedMounts heard_here>with_listeners heard#0>listened heard#2>report heard#4>report is_had>has_copy is_copied>is_being_copied nobody>no_listeners it>cluster unfit_nodes_follow_only_if_they_must>ineligible_nodes_follow_only_as_a_last_resort desire>desired_logs_are_followed_or_listened_to what_is_remembered_is_what_would_be_found_out_anew>cached_result_equals_a_fresh_computation the_order_of_upstreams>upstreams_are_ordered_by_origin_then_newest_frame

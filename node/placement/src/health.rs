@@ -1,4 +1,4 @@
-//! How the cluster is, in one word and in sentences.
+//! Summarizes the cluster's health as a status and a list of problems.
 
 use std::collections::BTreeSet;
 
@@ -17,25 +17,26 @@ use crate::{
     reach, transcode,
 };
 
-/// A node that has run for less has not heard all others yet: each reports once a second, as soon as it is found again.
+/// A node with less uptime may not have received every peer's report yet. Peers report every second once they have
+/// reconnected.
 const JUST_STARTED_S: u64 = 10;
 
-/// [`crate::Load::dns`] of a node that answers.
+/// [`crate::Load::dns`] of a node that serves DNS.
 pub const DNS_SERVING: &str = "serving";
-/// That of one that knows of no domain.
+/// [`crate::Load::dns`] of a node that has no domain to serve.
 pub const DNS_IDLE: &str = "idle";
-/// That of one that was told not to.
+/// [`crate::Load::dns`] of a node whose DNS server is turned off.
 pub const DNS_OFF: &str = "off";
 
-/// The word.
+/// The overall status of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthWord {
-    /// Nothing to do.
+    /// There are no problems.
     Healthy,
-    /// All is served, but something is to be done.
+    /// The cluster works, but has a problem that needs attention.
     Degraded,
-    /// No majority: audio goes on, configuration changes are rejected.
+    /// There is no majority: audio continues, and configuration changes are rejected.
     Unavailable,
 }
 
@@ -49,18 +50,18 @@ impl std::fmt::Display for HealthWord {
     }
 }
 
-/// How the cluster is.
+/// The cluster's health.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
-    /// In a word.
+    /// The overall status.
     pub word: HealthWord,
-    /// What is wrong and what to do, the gravest first; one sentence or two each.
+    /// The problems with their fixes, most serious first, in one or two sentences each.
     pub problems: Vec<String>,
-    /// What it can bear.
+    /// How many voter failures the cluster can survive.
     pub survival: Survival,
 }
 
-/// Judges a view.
+/// Evaluates the health of the cluster in a view.
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
     let reachable: BTreeSet<NodeId> = view.voters.iter().copied().filter(|id| reach::counts(view, *id)).collect();
@@ -70,16 +71,16 @@ pub fn health(view: &ClusterView) -> Health {
     let closed = reach::closed(view);
     if !view.quorum && reachable.len() >= survival.quorum {
         problems.push(format!(
-            "No leader: {} of {} voters are in reach, and choose one. Streams go on, changes wait for it.",
+            "No leader: {} of {} voters are reachable and are electing one. Streams continue; changes wait for the election.",
             reachable.len(),
             view.voters.len()
         ));
     } else if !view.quorum {
-        // Where it is this node that nobody reaches, there is nothing else to start or to mend.
+        // If this node's own port is blocked, the other nodes and the network need no fix.
         let is_shut = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
         let advice = if is_shut { "" } else { " Start the missing nodes or fix the network between them." };
         problems.push(format!(
-            "No majority: {} of {} voters in reach, {} needed. {}{advice}",
+            "No majority: {} of {} voters reachable, {} needed. {}{advice}",
             reachable.len(),
             view.voters.len(),
             survival.quorum,
@@ -98,10 +99,10 @@ pub fn health(view: &ClusterView) -> Health {
         (true, true) => HealthWord::Healthy,
         (true, false) => HealthWord::Degraded,
     };
-    // After the word: an encoder that is set up wrongly is no fault of the cluster's.
+    // Added after the status is decided: a misconfigured encoder does not degrade the cluster.
     let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
     problems.extend(view.catalog.mounts.keys().filter_map(refused));
-    // They repeat errors of other programs and servers.
+    // Problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
     Health { word, problems, survival }
 }
@@ -124,14 +125,14 @@ pub fn without_majority(view: &ClusterView) -> String {
     format!("{audio}; configuration changes need {needed}.")
 }
 
-/// Voters are changed in two steps, between which both the old and the new ones are needed.
+/// A change of voters takes two steps. Between them, both the old and the new voters must have a majority.
 fn unfinished_change(view: &ClusterView) -> Option<String> {
     let sets: Vec<String> = view.voter_sets.iter().map(|voters| node_labels(view, voters)).collect();
     (sets.len() > 1).then(|| {
         format!(
-            "A change of voters is not finished: until it is, changes need a majority of {}. The leader finishes it by \
-             itself, as soon as these answer.",
-            sets.join(", and one of ")
+            "A change of voters is in progress: until it completes, changes need a majority of {}. The leader completes it \
+            automatically once these nodes respond.",
+            sets.join(", and a majority of ")
         )
     })
 }
@@ -139,25 +140,25 @@ fn unfinished_change(view: &ClusterView) -> Option<String> {
 fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     let who = node_label(view, id);
     match fitness(view, id) {
-        // It lives: the port in between is what is to be mended, and named.
+        // The node is running. Its blocked port is reported separately.
         Err(Unfit::Silent(_)) if reach::is_up(view, id) => {}
         Err(Unfit::Silent(Some(age_ms))) => problems.push(format!(
-            "{who} was not heard for {} s. Start autoradio-node there, or remove it if it is gone for good.",
+            "{who} has been unreachable for {} s. Start autoradio-node there, or remove the node if it is gone for good.",
             age_ms / 1000
         )),
-        // Nobody is to remove a node because this one was started a second before it.
+        // Do not advise removing a node only because this node started a second earlier.
         Err(Unfit::Silent(None)) if has_just_started(view) => {
-            problems.push(format!("{who} was not heard yet: {} has just started.", node_label(view, view.me)));
+            problems.push(format!("{who} has not reported yet: {} has just started.", node_label(view, view.me)));
         }
         Err(Unfit::Silent(None)) => problems.push(format!(
-            "{who} is a member, but this node has not heard it since it started. Start autoradio-node there, or remove it."
+            "{who} has been unreachable since this node started. Start autoradio-node there, or remove the node."
         )),
         Err(Unfit::NotReady) => problems.push(format!("{who} is not ready: it is starting, catching up or stopping.")),
         Err(reason @ (Unfit::ClientsFull | Unfit::BandwidthFull)) => problems.push(format!(
             "{who} gets no new listeners: {reason}. Raise the limit there or add a node."
         )),
         Err(reason @ Unfit::BehindNat) => problems.push(format!(
-            "{who} gets no listeners: {reason}. Give it the one that they reach it by: --public-ip."
+            "{who} gets no listeners: {reason}. Set --public-ip to the address that listeners reach it at."
         )),
         Err(Unfit::Starved) => problems.extend(view.loads.get(&id).map(|heard| {
             let reason = isolation::reason(&heard.load.starved);
@@ -168,7 +169,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     let Some(heard) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
     if heard.load.disk_full {
         problems.push(format!(
-            "{who}'s disk is full: it takes no changes until there is room below its data folder; its streams go on."
+            "{who}'s disk is full: it refuses changes until its data folder has free space. Its streams continue."
         ));
     }
     if !heard.load.complaint.is_empty() {
@@ -176,13 +177,13 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     }
     problems.extend(heard.load.https.problems.iter().map(|problem| format!("{who}: {problem}.")));
     if let Some(off) = clocks::complaint(view, id) {
-        problems.push(format!("{who}'s clock is {off}. Set it, and let it be kept right: timedatectl set-ntp true."));
+        problems.push(format!("{who}'s clock is {off}. Enable time synchronization: timedatectl set-ntp true."));
     }
     problems.extend(dns_problem(view, id, &heard.load.dns).map(|problem| format!("{who} {problem}")));
     problems.extend(heard.load.mount_problems.iter().map(|problem| format!("{who}: {problem}.")));
     let icecast = heard.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
-        problems.push(format!("Icecast on {who} is not running: {icecast}. The node's own port serves all the same."));
+        problems.push(format!("Icecast on {who} is not running: {icecast}. The node's own port is not affected."));
     }
 }
 
@@ -190,18 +191,18 @@ fn has_just_started(view: &ClusterView) -> bool {
     view.loads.get(&view.me).is_none_or(|own| own.load.uptime_s < JUST_STARTED_S)
 }
 
-/// Why a node does not answer DNS although there is a domain, and what to do.
+/// Explains why a node does not serve DNS although the cluster has a domain, and how to fix it.
 fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
     let domain = view.settings.domain()?;
     let host = || view.catalog.members.get(&id).and_then(|member| node_host(member, domain));
     match state {
-        // One that has just heard of the domain is about to; an earlier version does not tell.
+        // An idle node has just learned the domain and is about to serve it. Earlier releases report no state.
         "" | DNS_SERVING | DNS_IDLE => None,
-        // That is fine where resolvers do not come.
+        // DNS may be off on a node that is not a name server.
         DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
         DNS_OFF => Some(format!(
-            "is a name server of {domain}, and is told to answer no DNS: leave --dns-listen out there, or name others by \
-             radioctl cluster set nameservers."
+            "is a name server of {domain}, but its DNS server is off: remove --dns-listen there, or choose other name servers with \
+            radioctl cluster set nameservers."
         )),
         reason => Some(format!("does not answer DNS for {domain}: {reason}.")),
     }
@@ -240,12 +241,12 @@ mod tests {
         assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0));
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
         host1 gets no new listeners: it has as many listeners as --max-clients allows. Raise the limit there or add a node.
-        host1's disk is full: it takes no changes until there is room below its data folder; its streams go on.
+        host1's disk is full: it refuses changes until its data folder has free space. Its streams continue.
         host1: it may open 1024 files.
-        host2 was not heard for 38 s. Start autoradio-node there, or remove it if it is gone for good.
-        Icecast on host3 is not running: crashed, again in 8 s. The node's own port serves all the same.
+        host2 has been unreachable for 38 s. Start autoradio-node there, or remove the node if it is gone for good.
+        Icecast on host3 is not running: crashed, again in 8 s. The node's own port is not affected.
         host4 is not ready: it is starting, catching up or stopping.
-        host5 is a member, but this node has not heard it since it started. Start autoradio-node there, or remove it.
+        host5 has been unreachable since this node started. Start autoradio-node there, or remove the node.
         host4 has no current copy of /a from host1. A new copy takes seconds; if this lasts, check the bandwidth and CPU load of both nodes.
         "##);
     }
@@ -259,18 +260,18 @@ mod tests {
         assert_eq!(health(&it.view).problems, [expected]);
     }
 
-    /// After a reboot of all, the first that was asked advised to remove the others.
+    /// Regression test: after all nodes rebooted, the first one to start advised removing the others.
     #[test]
     fn who_has_just_started_takes_nobody_for_gone() {
         let mut it = Example::nodes(3);
         it.view.loads.remove(&3);
         it.load(1).uptime_s = 1;
-        assert_eq!(health(&it.view).problems, ["host3 was not heard yet: host1 has just started."]);
+        assert_eq!(health(&it.view).problems, ["host3 has not reported yet: host1 has just started."]);
         it.load(1).uptime_s = JUST_STARTED_S;
-        assert!(health(&it.view).problems[0].ends_with("Start autoradio-node there, or remove it."));
+        assert!(health(&it.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
     }
 
-    /// A leader died between the two steps, and the status said that three voters could lose one.
+    /// Regression test: a leader died between the two steps, and the status claimed that three voters could lose one.
     #[test]
     fn a_change_of_voters_that_was_left_unfinished_is_said() {
         let mut it = Example::nodes(4);
@@ -281,8 +282,8 @@ mod tests {
         assert_eq!(
             found.problems,
             [
-                "A change of voters is not finished: until it is, changes need a majority of host1, host2 and host3, and one of \
-              host1 and host4. The leader finishes it by itself, as soon as these answer."
+                "A change of voters is in progress: until it completes, changes need a majority of host1, host2 and host3, and a majority of \
+                host1 and host4. The leader completes it automatically once these nodes respond."
             ]
         );
         it.view.voter_sets.truncate(1);
@@ -300,18 +301,18 @@ mod tests {
         it.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
         insta::assert_snapshot!(health(&it.view).problems.join("\n"), @r"
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
-        host2 is a name server of radio.test, and is told to answer no DNS: leave --dns-listen out there, or name others by radioctl cluster set nameservers.
+        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen there, or choose other name servers with radioctl cluster set nameservers.
         ");
     }
 
-    /// “2 of 3 voters in reach, 2 needed. Start the missing nodes”: during each election.
+    /// Regression test: during every election, the status advised starting the missing nodes.
     #[test]
     fn an_election_is_no_missing_majority() {
         let mut it = Example::nodes(3);
         (it.view.quorum, it.view.leader) = (false, None);
         let found = health(&it.view);
         assert_eq!(found.word, HealthWord::Unavailable);
-        let said = "No leader: 3 of 3 voters are in reach, and choose one. Streams go on, changes wait for it.";
+        let said = "No leader: 3 of 3 voters are reachable and are electing one. Streams continue; changes wait for the election.";
         assert_eq!(found.problems, [said]);
     }
 
@@ -325,9 +326,9 @@ mod tests {
         let found = health(&it.view);
         assert_eq!(found.word, HealthWord::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
-        host2 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
-        3 was not heard for 9 s. Start autoradio-node there, or remove it if it is gone for good.
+        No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority. Start the missing nodes or fix the network between them.
+        host2 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
+        3 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
         "##);
     }
 
@@ -344,3 +345,5 @@ mod tests {
         assert!(without_majority(&it.view).contains("until every node is upgraded"));
     }
 }
+
+//~ HealthWord>HealthStatus word>status survival>fault_tolerance who>name heard#0>report heard#2>report is_shut>is_blocked said>expected off>skew it>cluster all_well>healthy_cluster_has_no_problems who_has_just_started_takes_nobody_for_gone>just_started_node_does_not_advise_removal a_change_of_voters_that_was_left_unfinished_is_said>unfinished_voter_change_is_reported an_election_is_no_missing_majority>election_is_not_reported_as_a_lost_majority

@@ -1,19 +1,19 @@
-//! A node's public name, and what else it is called by.
+//! Host names of nodes, and the zone's name servers.
 
 use std::net::IpAddr;
 
 use crate::{ClusterView, settings::ClusterSettings};
 use autoradio_machine::Member;
 
-/// The node's full name in the domain, `NODE.domain`, in lower case. `None` where there is no domain, or where the
-/// member has no name that could be one in DNS. A name that is in the domain already is not put into it again.
+/// The node's full name, `NODE.domain`, in lower case. The domain is not appended to a name that already ends with it.
+/// `None` if there is no domain, or if the member's name is not valid in DNS.
 #[must_use]
 pub fn node_host(member: &Member, domain: &str) -> Option<String> {
     let domain = Some(domain.trim_end_matches('.')).filter(|domain| !domain.is_empty())?.to_ascii_lowercase();
     let name = member.name.trim_end_matches('.').to_ascii_lowercase();
     let label = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.')).unwrap_or(&name);
     let host = [label, ".", &domain].concat();
-    // RFC 1035 §2.3.4: 63 bytes a label, 253 as text.
+    // RFC 1035 §2.3.4: at most 63 bytes per label, and 253 for the name as text.
     let fits =
         |l: &str| (1..=63).contains(&l.len()) && l.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_');
     (host.len() <= 253 && label.split('.').all(fits)).then_some(host)
@@ -27,8 +27,8 @@ pub fn url_host(url: &str) -> &str {
     host.trim_matches(['[', ']'])
 }
 
-/// Whether clients may know a member's server by this name or address: its own name, alone or in a domain; a host of its
-/// URLs; an address that it offers to the public; or this machine's own.
+/// Whether clients may address a member by this host name or IP address. Accepts the member's name (alone or in any
+/// domain), a host from its URLs, its public addresses, and loopback.
 #[must_use]
 pub fn is_called(member: &Member, host: &str) -> bool {
     let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
@@ -39,10 +39,11 @@ pub fn is_called(member: &Member, host: &str) -> bool {
     is_loopback || is_named || in_urls || is_public
 }
 
-/// Members that are name servers if none are configured.
+/// The number of members that act as name servers if none are configured.
 pub const DEFAULT_NAMESERVERS: usize = 3;
 
-/// Full names of the name servers, in order: those that are set, else the first [`DEFAULT_NAMESERVERS`] members by name.
+/// The full names of the name servers, in order: the configured ones, or else the first [`DEFAULT_NAMESERVERS`] members
+/// by name.
 #[must_use]
 pub fn nameservers(view: &ClusterView) -> Vec<String> {
     let ClusterSettings { domain, nameservers, .. } = &*view.settings;
@@ -52,7 +53,7 @@ pub fn nameservers(view: &ClusterView) -> Vec<String> {
         hosts.truncate(DEFAULT_NAMESERVERS);
         return hosts;
     }
-    // A bare word is a member's name; a name with dots stands for itself.
+    // A name without dots is a member's name. Any other name is already complete.
     let full = |name: &String| if name.contains('.') { name.clone() } else { format!("{name}.{domain}") };
     nameservers.iter().map(full).collect()
 }
@@ -76,7 +77,7 @@ mod tests {
         for other in ["host1", "host22", "host1.radio.test", "192.0.2.1", "example", ""] {
             assert!(!is_called(&member, other), "{other}");
         }
-        assert!(!is_called(&Member::default(), ".radio.test"), "one without a name");
+        assert!(!is_called(&Member::default(), ".radio.test"), "a member without a name");
     }
 
     #[test]
@@ -92,3 +93,5 @@ mod tests {
         assert_eq!(host("host1", ""), None);
     }
 }
+
+//~ is_called>matches_host a_member_is_called_by_what_is_its_own>member_matches_only_its_own_hosts names>node_host_is_a_valid_dns_name

@@ -1,30 +1,31 @@
-//! When a certificate is renewed, and what is said of one that was not.
+//! Decides when to renew a certificate, and when to warn that it expires.
 
 use serde::{Deserialize, Serialize};
 
-/// What a node says of its HTTPS.
+/// The HTTPS part of a node's load report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HttpsLoad {
-    /// `https://host1.radio.example.org`, where it serves that with a valid certificate; else empty.
+    /// The node's base URL, such as `https://host1.radio.example.org`; empty unless it serves HTTPS with a valid
+    /// certificate.
     pub url: String,
-    /// When its certificate ends, in seconds since 1970; 0 where it has none.
+    /// When the certificate expires, in seconds since 1970; 0 without a certificate.
     pub not_after_s: i64,
-    /// What is wrong, and what to do.
+    /// The node's HTTPS problems, with their fixes.
     pub problems: Vec<String>,
 }
 
-/// From when to when a certificate is good, in seconds since 1970.
+/// A certificate's validity period, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lifetime {
-    /// Its beginning.
+    /// The start of the period.
     pub not_before_s: i64,
-    /// Its end.
+    /// The end of the period.
     pub not_after_s: i64,
 }
 
 const DAY_S: i64 = 24 * 60 * 60;
-/// However long a certificate lives, nobody is troubled earlier than this before its end.
+/// The expiry warning starts at most this long in advance, even for a long-lived certificate.
 const WARNING_MAX_S: i64 = 28 * DAY_S;
 
 impl Lifetime {
@@ -32,13 +33,13 @@ impl Lifetime {
         self.not_after_s.saturating_sub(self.not_before_s)
     }
 
-    /// Whether two thirds of it are over.
+    /// Whether renewal is due, which is after two thirds of the period.
     #[must_use]
     pub fn is_due(self, now_s: i64) -> bool {
         self.not_after_s.saturating_sub(now_s) <= self.length_s() / 3
     }
 
-    /// What is to be said in its last quarter: whoever renews it should have by then.
+    /// The expiry warning for the last quarter of the period, when renewal is overdue.
     #[must_use]
     pub fn warning(self, now_s: i64) -> Option<String> {
         let when = match self.not_after_s.saturating_sub(now_s) {
@@ -47,7 +48,9 @@ impl Lifetime {
             left_s if left_s < 2 * DAY_S => format!("expires in {} h", left_s / 3_600),
             left_s => format!("expires in {} days", left_s / DAY_S),
         };
-        Some(format!("its certificate for HTTPS {when}; renew its files, or see to acme-email and the leader's log"))
+        Some(format!(
+            "its certificate for HTTPS {when}; renew the certificate files, or check the acme-email setting and the leader's log"
+        ))
     }
 }
 

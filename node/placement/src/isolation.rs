@@ -1,7 +1,8 @@
 //! Decides which mounts an isolated node cannot serve.
 //!
-//! A node without a majority cannot tell whether a mount has gone off air, or plays on where the node cannot reach it. If it has
-//! no audio for such a mount, the mount is *starved* there, and listeners are better off at another node (invariant 4).
+//! A node without a majority cannot tell whether a mount has gone off air, or is still playing on nodes that it cannot
+//! reach. If the node has no audio for such a mount, the mount is *starved* there, and listeners should move to another
+//! node (invariant 4).
 
 use std::time::Duration;
 
@@ -23,11 +24,11 @@ pub const REPORTED_MAX: usize = 3;
 /// The state of a mount on this node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Local {
-    /// Whether a source, relay, transcoder or fallback feeds it here.
+    /// Whether a source, relay, transcoder or fallback feeds the mount on this node.
     pub has_source: bool,
-    /// The time since its last frame; `None` if it has no frames here.
+    /// The time since the mount's last frame; `None` if this node has no frames.
     pub silent_for: Option<Duration>,
-    /// How long it has had listeners here without a break.
+    /// How long the mount has continuously had listeners on this node.
     pub wanted_for: Duration,
 }
 
@@ -40,7 +41,7 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
     if local.has_source || local.silent_for.is_some_and(|silent| silent < STARVED_AFTER) {
         return false;
     }
-    // Such a mount is fetched only when a listener asks for it.
+    // An on-demand relay is fetched only when a listener requests it.
     let is_available =
         settings.relay.as_ref().is_some_and(|relay| relay.on_demand) || !nodes_with_audio(view, mount).is_empty();
     if is_available && local.wanted_for < STARVED_AFTER {
@@ -53,8 +54,8 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
     may_play_elsewhere || local.silent_for.is_some_and(|silent| silent < hold)
 }
 
-/// Whether this node has a starved mount, and a load balancer should remove it. One of two nodes stays while it plays any other
-/// mount: the other node has no majority either, and is most likely dead.
+/// Whether a load balancer should remove this node because it has a starved mount. In a cluster of two, the node stays
+/// while it plays any other mount: the other node has no majority either, and is most likely dead.
 #[must_use]
 pub fn fails_health_check(view: &ClusterView) -> bool {
     let Some(own) = view.loads.get(&view.me).map(|own| &own.load) else { return false };
@@ -157,3 +158,5 @@ mod tests {
         assert_eq!(usable(&it.view, |_| true), [3]);
     }
 }
+
+//~ Local>LocalMountState silent_for>idle_for heard#0>peer heard#2>peer heard#4>peer it>cluster

@@ -1,4 +1,4 @@
-//! Nodes by name, for people.
+//! Formats node names for messages.
 
 use std::cmp::Ordering;
 
@@ -6,10 +6,10 @@ use autoradio_machine::{NodeId, hex_id};
 
 use crate::ClusterView;
 
-/// So many nodes are named in a sentence; the others are counted.
+/// The maximum number of nodes that a sentence names. The rest are only counted.
 const NAMES_MAX: usize = 4;
 
-/// A node's name for people: its name, or its id while it has none.
+/// A node's display name: its name, or its id if it has no name yet.
 #[must_use]
 pub fn node_label(view: &ClusterView, id: NodeId) -> String {
     let name = view.catalog.members.get(&id).map(|m| m.name.clone()).filter(|n| !n.is_empty());

@@ -1,4 +1,4 @@
-//! Whether a copy falls behind what other nodes have, since it comes from one that sends slower than the stream plays.
+//! Detects a copy that falls behind other nodes because its upstream sends slower than real time.
 
 use autoradio_machine::{MountName, NodeId};
 
@@ -7,12 +7,13 @@ use crate::{ClusterView, Heard, fitness::is_alive};
 /// Epoch and sequence of a frame.
 pub type Place = (u64, u64);
 
-/// So many looks in a row must find the copy late: one may come in the middle of a hiccup.
+/// The copy must be late in this many consecutive checks, because a single check may hit a brief stall.
 const LATE_MIN: u32 = 3;
-/// The most that are waited for before another node is tried: where all are slow, it is this node's own line.
+/// The upper limit of that threshold, which doubles after each switch: if every upstream is slow, this node's own link
+/// is the cause.
 const LATE_MAX: u32 = 60;
 
-/// The living node whose log of the mount went furthest when it last said so, without this one and `beside`.
+/// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
 #[must_use]
 pub fn furthest(view: &ClusterView, mount: &MountName, beside: Option<NodeId>) -> Option<(NodeId, Place)> {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != beside && is_alive(view, **id));
@@ -20,10 +21,10 @@ pub fn furthest(view: &ClusterView, mount: &MountName, beside: Option<NodeId>) -
     others.filter_map(place).max_by_key(|(_, place)| *place)
 }
 
-/// Compares a copy with the others, once each few seconds.
+/// Compares a copy with those on other nodes every few seconds.
 #[derive(Clone, Debug)]
 pub struct Lag {
-    /// Where the furthest of the others was at the look before.
+    /// The position of the most advanced other node at the previous check.
     mark: Option<Place>,
     late: u32,
     patience: u32,
@@ -36,14 +37,14 @@ impl Default for Lag {
 }
 
 impl Lag {
-    /// Looks at how far this copy is, and the furthest of the nodes that it could come from instead. That node, when it is
-    /// time to go over.
+    /// Compares this copy's position with that of the most advanced alternative upstream. Returns that node when it is
+    /// time to switch.
     pub fn look(&mut self, mine: Place, furthest: Option<(NodeId, Place)>) -> Option<NodeId> {
         let Some((node, place)) = furthest else {
             (self.mark, self.late) = (None, 0);
             return None;
         };
-        // What others had a look ago has to be here by now, however much was to be made up.
+        // By now the copy must have what the other nodes had at the previous check, however far behind it started.
         let is_late = self.mark.replace(place).is_some_and(|before| mine < before);
         if !is_late {
             *self = Self { mark: self.mark, ..Self::default() };
@@ -62,7 +63,7 @@ impl Lag {
 mod tests {
     use super::*;
 
-    /// Looks at a copy that gains `mine` frames a look while the others gain 100; at which looks it goes over.
+    /// The checks at which a copy switches upstream, if it gains `mine` frames per check while the others gain 100.
     fn changes(lag: &mut Lag, start: u64, mine: u64, looks: u64) -> Vec<u64> {
         let look = |n: &u64| lag.look((7, start + n * mine), Some((3, (7, 10_000 + n * 100)))) == Some(3);
         (0..looks).filter(look).collect()
@@ -72,7 +73,7 @@ mod tests {
     fn a_copy_that_keeps_step_stays_and_a_slow_one_goes_over() {
         assert!(changes(&mut Lag::default(), 9_950, 100, 100).is_empty());
         assert_eq!(changes(&mut Lag::default(), 10_000, 50, 8)[..1], [5]);
-        // Where another is no better, less and less often.
+        // If switching does not help, it happens less and less often.
         assert_eq!(changes(&mut Lag::default(), 1_000, 50, 60), [3, 9, 21, 45]);
     }
 
@@ -83,6 +84,8 @@ mod tests {
         assert_eq!(lag.look((7, 2_000), Some((3, (7, 4_100)))), None);
         assert_eq!(lag.look((7, 4_150), Some((3, (7, 4_200)))), None);
         assert_eq!(lag.late, 0);
-        assert_eq!(lag.look((6, 9), None), None, "nobody else has it");
+        assert_eq!(lag.look((6, 9), None), None, "no other node has the log");
     }
 }
+
+//~ Place>LogPosition place>position Lag>LagDetector look>check looks>checks patience>threshold late>late_checks beside>except heard>report LATE_MIN>LATE_CHECKS_MIN LATE_MAX>LATE_CHECKS_MAX changes>switches a_copy_that_keeps_step_stays_and_a_slow_one_goes_over>only_a_slow_copy_switches_upstream a_copy_that_has_to_make_up_much_is_let_do_so>copy_that_is_catching_up_does_not_switch

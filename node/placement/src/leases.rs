@@ -1,13 +1,13 @@
-//! The time of leases. Pure: the caller says what time it is.
+//! Tracks lease expiry. The caller supplies the time.
 //!
-//! Only the leader counts, by its own monotonic clock; a new leader gives every lease its full time anew (as etcd
-//! does), so that a lease can live longer than granted but never shorter.
+//! Only the leader tracks expiry, by its own monotonic clock. As in etcd, a new leader resets every lease to its full
+//! TTL, so a lease can live longer than granted but never shorter.
 
 use std::collections::BTreeMap;
 
 use autoradio_machine::{LeaseId, LeaseInfo};
 
-/// When each lease runs out, on the leader.
+/// The deadline of each lease, kept on the leader.
 #[derive(Debug, Default)]
 pub struct LeaseKeeper {
     /// The term in which this node leads.
@@ -29,14 +29,14 @@ impl Deadline {
 }
 
 impl LeaseKeeper {
-    /// Follows this node's leadership: with each that begins, all leases begin anew.
+    /// Sets the term in which this node leads, or `None` if it does not. Each new term resets all leases.
     pub fn lead(&mut self, term: Option<u64>) {
         if self.term != term {
             *self = Self { term, deadlines: BTreeMap::new() };
         }
     }
 
-    /// Follows the machine: leases that are new get their full time, those gone are forgotten.
+    /// Synchronizes with the state machine: new leases get their full TTL, and revoked leases are dropped.
     pub fn sync(&mut self, now_ms: u64, leases: &[LeaseInfo]) {
         let known = std::mem::take(&mut self.deadlines);
         let deadline = |lease: &LeaseInfo| known.get(&lease.id).copied();
@@ -46,28 +46,27 @@ impl LeaseKeeper {
             .collect();
     }
 
-    /// A lease's deadline; one that is not known yet has its full time.
+    /// A lease's deadline. An unknown lease gets its full TTL.
     fn deadline(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<&mut Deadline> {
         self.term?;
         let deadline = self.deadlines.entry(lease.id).or_insert_with(|| Deadline::anew(lease.ttl_s, now_ms));
-        // Its time is up: it is being revoked, whoever asks for it now.
+        // An expired lease is being revoked, and must not be renewed.
         (deadline.at_ms > now_ms).then_some(deadline)
     }
 
-    /// Gives a lease its full time anew; its time to live in seconds, or `None` where its time is up or this node does not
-    /// lead.
+    /// Renews a lease and returns its TTL in seconds; `None` if the lease has expired or this node is not the leader.
     pub fn keep(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<i64> {
         let deadline = self.deadline(now_ms, lease)?;
         *deadline = Deadline::anew(deadline.ttl_s, now_ms);
         Some(deadline.ttl_s)
     }
 
-    /// What is left of a lease's time, in milliseconds; `None` as with [`LeaseKeeper::keep`].
+    /// A lease's remaining time in milliseconds; `None` as for [`LeaseTracker::renew`].
     pub fn remaining_ms(&mut self, now_ms: u64, lease: LeaseInfo) -> Option<u64> {
         self.deadline(now_ms, lease).map(|deadline| deadline.at_ms - now_ms)
     }
 
-    /// The leases that have run out, oldest id first: to be revoked by a proposal.
+    /// The expired leases, in id order. The caller proposes their revocation.
     #[must_use]
     pub fn expired(&self, now_ms: u64) -> Vec<LeaseId> {
         self.deadlines.iter().filter(|(_, d)| d.at_ms <= now_ms).map(|(&id, _)| id).collect()
@@ -107,13 +106,13 @@ mod tests {
         assert_eq!(keeper.expired(19_000), [1]);
     }
 
-    /// Who came late, while what had run out was being revoked, was promised two seconds more of a lease that was gone then.
+    /// Regression test: a late keep-alive was granted two more seconds on a lease that was already being revoked.
     #[test]
     fn a_lease_whose_time_is_up_is_gone_for_whoever_asks() {
         let mut keeper = leader(&[lease(1, 10)]);
         assert_eq!(keeper.remaining_ms(9_999, lease(1, 10)), Some(1));
         assert_eq!((keeper.keep(10_000, lease(1, 10)), keeper.remaining_ms(10_000, lease(1, 10))), (None, None));
-        assert_eq!(keeper.expired(10_000), [1], "and it stays so");
+        assert_eq!(keeper.expired(10_000), [1], "the lease stays expired");
     }
 
     #[test]
@@ -122,9 +121,9 @@ mod tests {
         keeper.lead(None);
         keeper.sync(5_000, &[lease(1, 10)]);
         assert_eq!(keeper.expired(1_000_000), Vec::<LeaseId>::new());
-        assert_eq!(keeper.keep(6_000, lease(1, 10)), None, "only the leader keeps leases");
+        assert_eq!(keeper.keep(6_000, lease(1, 10)), None, "only the leader renews leases");
         keeper.lead(Some(3));
-        assert_eq!(keeper.keep(9_000, lease(1, 10)), Some(10), "before it was looked through");
+        assert_eq!(keeper.keep(9_000, lease(1, 10)), Some(10), "renewal works before the first sync");
         keeper.sync(9_100, &[lease(1, 10)]);
         assert_eq!(keeper.expired(18_999), Vec::<LeaseId>::new());
         assert_eq!(keeper.expired(19_000), [1]);
@@ -133,8 +132,10 @@ mod tests {
     #[test]
     fn a_revoked_lease_is_forgotten_and_absurd_times_do_no_harm() {
         let mut keeper = leader(&[lease(1, i64::MAX), lease(2, -5)]);
-        assert_eq!(keeper.expired(u64::MAX - 1), [2], "a negative time is over at once");
+        assert_eq!(keeper.expired(u64::MAX - 1), [2], "a negative TTL expires immediately");
         keeper.sync(1, &[]);
         assert_eq!(keeper.expired(u64::MAX), Vec::<LeaseId>::new());
     }
 }
+
+//~ LeaseKeeper>LeaseTracker keeper>tracker keep>renew lead>set_leader_term anew>full_ttl followed>tracked a_lease_that_is_not_kept_runs_out>lease_expires_without_renewal a_lease_that_is_kept_lives_on>renewal_extends_a_lease a_lease_whose_time_is_up_is_gone_for_whoever_asks>expired_lease_cannot_be_renewed a_new_leader_gives_full_time_anew>new_leader_resets_every_ttl a_revoked_lease_is_forgotten_and_absurd_times_do_no_harm>revoked_leases_are_dropped_and_extreme_ttls_are_safe

@@ -24,13 +24,14 @@ pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Round trips for a request and its response on an open connection, when TCP has to retransmit once.
 pub const REQUEST_ROUND_TRIPS: u32 = 3;
 
-/// The same when TCP has to retransmit the same packet three times, doubling its wait each time. Use it where a timeout has
-/// lasting effects, such as closing a connection.
+/// Round trips for a request when TCP has to retransmit the same packet three times, doubling its wait each time. Use
+/// it where a timeout has lasting effects, such as closing a connection.
 pub const LOSSY_ROUND_TRIPS: u32 = 8;
 
-/// Round trips by which a load report may be late: TCP's first two retransmissions of it take three.
+/// Round trips by which a load report may be late. TCP's first two retransmissions take three.
 const REPORT_ROUND_TRIPS: u32 = 4;
-/// On a link with loss it may be later still: Linux adds 200 ms to the first retransmission timeout, and 400 ms to the second.
+/// Further delay of a report on a lossy link: Linux adds 200 ms to the first retransmission timeout, and 400 ms to the
+/// second.
 const RETRANSMISSION_FLOOR_MS: u64 = 600;
 
 /// What a node has measured of its path to a peer. It changes only when the path changes materially.
@@ -39,7 +40,7 @@ const RETRANSMISSION_FLOOR_MS: u64 = 600;
 pub struct Link {
     /// Round-trip time in milliseconds. Differences of less than 10 ms are noise.
     pub rtt_ms: u32,
-    /// Of a million packets that the node sends to the peer, how many are lost.
+    /// The loss of packets from the node to the peer, in parts per million.
     pub loss_ppm: u32,
     /// Whether the node sends with the congestion control BBR, which does not slow down on random loss.
     pub uses_bbr: bool,
@@ -52,14 +53,14 @@ impl Link {
         Duration::from_millis(self.rtt_ms.into())
     }
 
-    /// How much longer than on a LAN a load report over this link may be missing before that means anything.
+    /// How much later than on a LAN a load report may arrive over this link before it counts as missing.
     #[must_use]
     pub fn grace_ms(&self) -> u64 {
         timeout_ms(if self.loss_ppm > 0 { RETRANSMISSION_FLOOR_MS } else { 0 }, self.round_trip(), REPORT_ROUND_TRIPS)
     }
 }
 
-/// A link's figures, for a sentence.
+/// Formats a link's round trip and loss for a message.
 pub(crate) fn describe(link: Link) -> String {
     format!("round trip {} ms, {:.1} % loss", link.rtt_ms, f64::from(link.loss_ppm) / 1e4)
 }

@@ -1,5 +1,5 @@
-//! What changed from one load report to the next. A node with a thousand mounts says little that is new in a second, and it is
-//! said to every other node.
+//! Delta encoding of load reports. Every node sends a report to every other node each second, and little of it changes,
+//! even with a thousand mounts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,16 +12,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Load, MountLoad, claims::ClaimReport, link::Link};
 
-/// A load, for who has the one before.
+/// The difference between a load report and the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LoadChange {
-    /// What the node says of itself: whole, without its mounts, claims and links.
+    /// The complete report, except for its mounts, claims and links.
     node: Load,
-    /// What is new of mounts.
+    /// Mounts that are new or changed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     mounts: BTreeMap<MountName, MountChange>,
-    /// Mounts that it has no log of any more.
+    /// Mounts whose log the node no longer holds.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     gone: BTreeSet<MountName>,
     /// Claim reports that are new or changed; `None` for one that was removed.
@@ -32,7 +32,7 @@ pub struct LoadChange {
     links: BTreeMap<NodeId, Option<Link>>,
 }
 
-/// What is new of a mount's log. Its names are those of [`MountLoad`].
+/// The changed fields of a [`MountLoad`], under the same names.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct MountChange {
@@ -99,13 +99,13 @@ impl MountChange {
 }
 
 impl LoadChange {
-    /// What `after` has that `before` had not.
+    /// Computes the difference from `before` to `after`.
     #[must_use]
     pub fn between(before: &Load, after: &Load) -> Self {
         let nothing = MountLoad::default();
         let changed = |(name, log): (&MountName, &MountLoad)| {
             let known = before.mounts.get(name);
-            // One that is new is named, even where there is nothing to say of it yet.
+            // A new mount is listed even if all its fields have their defaults.
             let is_new = known.is_none_or(|known| known != log);
             is_new.then(|| (name.clone(), MountChange::between(known.unwrap_or(&nothing), log)))
         };
@@ -122,7 +122,7 @@ impl LoadChange {
         }
     }
 
-    /// The load after `before`.
+    /// Reconstructs the report that follows `before`.
     #[must_use]
     pub fn apply(self, before: &Load) -> Load {
         let mut mounts = before.mounts.clone();
@@ -148,8 +148,8 @@ impl LoadChange {
     }
 }
 
-/// Whether there is something in a load that others act on at once: who takes listeners, which logs are where, who is not
-/// reached. Counts, rates and how far logs go change all the time.
+/// Whether a report has a change that other nodes must act on immediately, such as readiness, held logs or
+/// reachability. Counts, rates and log positions change constantly, and are ignored.
 #[must_use]
 pub fn is_news(before: &Load, after: &Load) -> bool {
     let state = |load: &Load| (load.ready, load.disk_full, load.starved.is_empty());
@@ -216,7 +216,7 @@ mod tests {
         }
     }
 
-    /// A thousand mounts cost each other node 210 KB a second.
+    /// With full reports, a thousand mounts cost 210 KB per second and peer.
     #[test]
     fn a_mount_on_air_costs_its_name_and_a_number() {
         let mounts = |seq| (0..1_000).map(|n| (name(&format!("/station{n}.mp3")), log_at(seq))).collect();
@@ -260,3 +260,5 @@ mod tests {
         }
     }
 }
+
+//~ new#0>if_changed take>set_if_some is_news>has_urgent_change place>log_state nothing>empty news>is_urgent taken>received what_is_sent_of_a_load_gives_it_whole>delta_reconstructs_the_report a_mount_on_air_costs_its_name_and_a_number>live_mount_costs_only_its_name_and_sequence news_is_what_others_act_on>only_state_changes_are_urgent

@@ -1,4 +1,4 @@
-//! The logs that living nodes hold, by mount: for who looks at every mount.
+//! An index of the logs on reachable nodes, for callers that iterate over every mount.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use crate::{ClusterView, MountLoad, fitness::is_alive};
 /// A mount's log, and the node that holds it.
 pub type Held<'a> = (NodeId, &'a MountLoad);
 
-/// Which living node holds what of which mount.
+/// The logs on reachable nodes, by mount.
 #[derive(Clone, Debug, Default)]
 pub struct Logs<'a>(BTreeMap<&'a MountName, Vec<Held<'a>>>);
 
 impl<'a> Logs<'a> {
-    /// Those of a view.
+    /// Indexes all mounts of a view.
     #[must_use]
     pub fn of(view: &'a ClusterView) -> Self {
         let mut by_mount: BTreeMap<&MountName, Vec<Held<'_>>> = BTreeMap::new();
@@ -26,7 +26,7 @@ impl<'a> Logs<'a> {
         Self(by_mount)
     }
 
-    /// Those of some mounts of a view, without a look at the others.
+    /// Indexes only the given mounts.
     #[must_use]
     pub fn of_these(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
         let living = || view.loads.iter().filter(|(id, _)| is_alive(view, **id));
@@ -34,13 +34,13 @@ impl<'a> Logs<'a> {
         Self(mounts.iter().map(|mount| (mount, held(mount))).collect())
     }
 
-    /// Those of one mount, by node.
+    /// The logs of one mount, in node order.
     #[must_use]
     pub fn of_mount(&self, mount: &MountName) -> &[Held<'a>] {
         self.0.get(mount).map_or(&[], Vec::as_slice)
     }
 
-    /// The MIME type of what a mount's source sends; until something came, what it announced.
+    /// The detected MIME type of a mount's audio. Until audio arrives, the type that the source announced.
     #[must_use]
     pub fn content_type<'b>(&self, mount: &MountName, claim: &'b Claim) -> &'b str
     where
@@ -51,7 +51,7 @@ impl<'a> Logs<'a> {
         found.unwrap_or(&claim.origin.content_type)
     }
 
-    /// What a node holds of a mount.
+    /// A node's log of a mount.
     #[must_use]
     pub fn on(&self, mount: &MountName, node: NodeId) -> Option<&'a MountLoad> {
         self.of_mount(mount).iter().find(|(id, _)| *id == node).map(|(_, log)| *log)
@@ -74,9 +74,11 @@ mod tests {
         assert_eq!((holders("/a"), holders("/b"), holders("/c")), (vec![1, 2], vec![2], vec![]));
         assert_eq!(logs.on(&name("/b"), 2).map(|log| log.epoch), Some(8));
         let claim = it.view.catalog.origins[&name("/b")].clone();
-        assert_eq!(logs.content_type(&name("/b"), &claim), "audio/mpeg", "as it was announced");
+        assert_eq!(logs.content_type(&name("/b"), &claim), "audio/mpeg", "the announced type");
         assert!(logs.on(&name("/a"), 3).is_none());
         it.load(2).mounts.get_mut(&name("/b")).unwrap().content_type = "audio/aac".into();
-        assert_eq!(Logs::of(&it.view).content_type(&name("/b"), &claim), "audio/aac", "as it comes");
+        assert_eq!(Logs::of(&it.view).content_type(&name("/b"), &claim), "audio/aac", "the detected type");
     }
 }
+
+//~ Held>NodeLog Logs>LogHolders of_these>of_mounts living>reachable heard#0>report heard#2>report it>cluster only_the_living_count>only_reachable_nodes_count

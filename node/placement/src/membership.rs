@@ -1,4 +1,4 @@
-//! From the members in the store to the voters and learners of the consensus, one safe step at a time.
+//! Reconciles Raft's voters and learners with the members in the store, one safe step at a time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,26 +13,26 @@ mod removal;
 
 pub use removal::{UnsafeRemoval, check_removal};
 
-/// Most voters: with five two may die, and more make each write slower.
+/// The maximum number of voters. Five survive two failures, and more would slow every write.
 pub const MAX_VOTERS: usize = 5;
-/// A learner with fewer entries to go has caught up.
+/// A learner has caught up when it is fewer than this many entries behind.
 pub const CAUGHT_UP_ENTRIES: u64 = 100;
 
-/// A voter that is silent for so long is replaced, where somebody can take its place: longer than most reboots take. When it
-/// comes back it learns, and may vote again.
+/// A voter that is unreachable for this long is replaced if a learner can take over. Most reboots take less. The node
+/// returns as a learner, and may be promoted again.
 pub const DEAD_AFTER_MS: u64 = 60_000;
 
-/// The consensus as its leader sees it.
+/// The Raft membership and replication state, as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftPicture {
     /// The leader: this node.
     pub me: NodeId,
-    /// Who votes.
+    /// The current voters.
     pub voters: Vec<NodeId>,
-    /// Who is to vote, where a change of voters was begun and not finished: its leader died between the two entries that it
-    /// takes. Until then a majority of both is needed, and fewer deaths may be borne.
+    /// The target voters of an unfinished change, whose leader died between its two log entries. Until the change
+    /// completes, both sets need a majority, so the cluster may survive fewer failures.
     pub unfinished: Option<Vec<NodeId>>,
-    /// Who learns.
+    /// The current learners.
     pub learners: Vec<NodeId>,
     /// The last entry that each node is known to hold.
     pub matched: BTreeMap<NodeId, LogIndex>,
@@ -40,13 +40,14 @@ pub struct RaftPicture {
     pub last_log_index: LogIndex,
     /// The peer addresses in use.
     pub addresses: BTreeMap<NodeId, String>,
-    /// Whether dead voters are replaced, and their number kept odd.
+    /// Whether dead voters are replaced, and the number of voters is kept odd.
     pub autopilot: bool,
-    /// How long this node has listened to the others: who was never heard is silent for so long.
+    /// How long this node has been receiving reports. A node that has never reported counts as unreachable for this
+    /// long.
     pub listened_ms: u64,
 }
 
-/// One change of the consensus' membership.
+/// One change of the Raft membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Add a learner, or change a node's address.
@@ -56,14 +57,14 @@ pub enum Step {
         /// Its peer address.
         addr: String,
     },
-    /// Make exactly these the voters, in order of id.
+    /// Make exactly these nodes the voters. They are in id order.
     SetVoters(Vec<NodeId>),
     /// Remove these learners.
     RemoveLearners(Vec<NodeId>),
 }
 
-/// What is to be done next; `None` when all is as it should be, or nothing can be done safely now. `heard_age_ms` has
-/// each node that was ever heard.
+/// The next membership change; `None` if none is needed or none is safe now. `report_age_ms` has an entry for each node
+/// that has ever reported.
 #[must_use]
 pub fn next_step(
     members: &SharedMap<NodeId, Arc<Member>>,
@@ -96,7 +97,7 @@ impl Plan<'_> {
         self.raft.voters.contains(&id) || self.raft.learners.contains(&id)
     }
 
-    /// A set of voters is safe if a majority of it lives.
+    /// A set of voters is safe if a majority of it is reachable.
     fn is_safe(&self, voters: &BTreeSet<NodeId>) -> bool {
         let live = voters.iter().filter(|id| self.is_live(**id)).count();
         live >= survival(voters.len(), live).quorum
@@ -120,7 +121,7 @@ impl Plan<'_> {
         (!gone.is_empty()).then_some(Step::RemoveLearners(gone))
     }
 
-    /// Removes one voter that is no member any more: the dead first, this node last.
+    /// Removes one voter that is no longer a member: dead nodes first, this node last.
     fn remove_voters(&self) -> Option<Step> {
         let mut gone: Vec<NodeId> =
             self.raft.voters.iter().copied().filter(|id| !self.members.contains_key(id)).collect();
@@ -131,7 +132,7 @@ impl Plan<'_> {
         })
     }
 
-    /// Members count once they have started: one that was only announced must not cost the quorum.
+    /// Adds a member only once it has started, so that a member that was merely registered cannot cost the quorum.
     fn add_learner(&self) -> Option<Step> {
         self.members
             .values()
@@ -140,16 +141,16 @@ impl Plan<'_> {
             .find_map(|m| Some(Step::SetLearner { id: m.id, addr: m.peer_urls.first()?.clone() }))
     }
 
-    /// Learners that are to vote some day.
+    /// The learners that may be promoted once they have caught up.
     fn candidates(&self) -> impl Iterator<Item = NodeId> {
-        // Until it is known to have started it could be let in again under its id after its disk was lost, and a voter that
-        // forgets what it acknowledged can cost a majority its memory.
+        // A member that is not recorded as started could rejoin under the same id after losing its disk. A voter that
+        // forgets entries that it acknowledged can make the majority lose them.
         let may_vote = move |id: &NodeId| self.members.get(id).is_some_and(|m| !m.learner && m.started());
         let learners = self.raft.learners.iter().copied().filter(move |id| !self.raft.voters.contains(id));
         learners.filter(move |id| may_vote(id) && self.is_live(*id))
     }
 
-    /// Those of them that have caught up.
+    /// The candidates that have caught up.
     fn fit(&self) -> impl Iterator<Item = NodeId> {
         let caught_up = move |id: &NodeId| {
             let matched = self.raft.matched.get(id);
@@ -158,7 +159,7 @@ impl Plan<'_> {
         self.candidates().filter(caught_up)
     }
 
-    /// A change needs a majority of the voters before it, and of those after it.
+    /// A change needs a majority of both the old and the new voters.
     fn voters_if_safe(&self, voters: BTreeSet<NodeId>) -> Option<Step> {
         (self.is_safe(&self.voters()) && self.is_safe(&voters)).then(|| Step::SetVoters(voters.into_iter().collect()))
     }
@@ -167,7 +168,7 @@ impl Plan<'_> {
         self.raft.voters.iter().copied().collect()
     }
 
-    /// Lets a learner vote in the place of a voter that is dead.
+    /// Replaces a dead voter with a learner.
     fn replace_dead(&self) -> Option<Step> {
         let silent_ms = |id: &NodeId| self.heard_age_ms.get(id).copied().unwrap_or(self.raft.listened_ms);
         let is_dead = |id: &&NodeId| **id != self.raft.me && silent_ms(id) >= DEAD_AFTER_MS;
@@ -180,7 +181,7 @@ impl Plan<'_> {
 
     fn promote(&self) -> Option<Step> {
         let (count, fit) = (self.raft.voters.len(), self.fit().count());
-        // Four bear no more deaths than three, and write more slowly: the fourth waits for the fifth.
+        // Four voters survive no more failures than three and write more slowly, so the fourth waits for a fifth.
         let together = if self.raft.autopilot && count > 2 && count % 2 == 1 { 2 } else { 1 };
         if count + together > MAX_VOTERS || fit < together {
             return None;
@@ -190,7 +191,8 @@ impl Plan<'_> {
         self.voters_if_safe(voters)
     }
 
-    /// Lets one of an even number learn only: a silent one, or the last by id, unless another is on its way to vote.
+    /// Demotes one of an even number of voters, unless a learner is about to be promoted. Picks an unreachable voter,
+    /// or else the one with the highest id.
     fn demote(&self) -> Option<Step> {
         let count = self.raft.voters.len();
         if !self.raft.autopilot || count <= 2 || count % 2 == 1 || self.candidates().next().is_some() {
@@ -204,23 +206,23 @@ impl Plan<'_> {
     }
 }
 
-/// What a cluster can bear.
+/// How many voter failures a cluster can survive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Survival {
-    /// How many voters must be in reach.
+    /// How many voters must be reachable.
     pub quorum: usize,
-    /// How many more voters may be lost; 0 also where the quorum is lost already.
+    /// How many more voters may fail; 0 if the quorum is already lost.
     pub can_lose: usize,
 }
 
-/// What a cluster of so many voters, so many of them in reach, can bear.
+/// The fault tolerance of a cluster, given its numbers of voters and of reachable voters.
 #[must_use]
 pub fn survival(voters: usize, reachable: usize) -> Survival {
     let quorum = voters / 2 + 1;
     Survival { quorum, can_lose: reachable.min(voters).saturating_sub(quorum) }
 }
 
-/// [`survival`] of these voters with those nodes in reach.
+/// [`fault_tolerance`] for the given voters and reachable nodes.
 #[must_use]
 pub fn survives(voters: &[NodeId], reachable: &BTreeSet<NodeId>) -> Survival {
     survival(voters.len(), voters.iter().filter(|id| reachable.contains(id)).count())
@@ -228,3 +230,5 @@ pub fn survives(voters: &[NodeId], reachable: &BTreeSet<NodeId>) -> Survival {
 
 #[cfg(test)]
 mod tests;
+
+//~ RaftPicture>RaftMembership Survival>FaultTolerance survival>fault_tolerance survives>fault_tolerance_of heard_age_ms>report_age_ms listened_ms>observed_for_ms fit#0>promotable fit#2>promotable_count silent_ms>unreachable_ms readdress>update_address together>batch

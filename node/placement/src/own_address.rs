@@ -1,4 +1,4 @@
-//! Which addresses a node publishes where it is not told.
+//! Chooses the addresses that a node publishes when none are configured.
 
 use std::net::IpAddr;
 
@@ -6,7 +6,7 @@ use autoradio_machine::Member;
 
 use crate::{ClusterView, fitness::is_alive};
 
-/// Whether an address is of a network behind a router (RFC 1918, 6598, 4193) or of one link: the internet does not reach it.
+/// Whether an address is private (RFC 1918, 6598, 4193) or link-local, and so unreachable from the internet.
 #[must_use]
 pub fn is_private(ip: IpAddr) -> bool {
     match ip.to_canonical() {
@@ -15,7 +15,8 @@ pub fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// The public addresses of the first source that has any; where none has, as in a LAN, those of the first that has others.
+/// The public addresses of the first source that has any. If no source has one, as on a LAN, the addresses of the first
+/// source that is not empty.
 #[must_use]
 pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAddr>)> {
     let first = |fits: fn(&IpAddr) -> bool| {
@@ -25,8 +26,9 @@ pub fn choose<'a>(sources: &[(&'a str, &[IpAddr])]) -> Option<(&'a str, Vec<IpAd
     first(|ip| !is_private(*ip)).or_else(|| first(|_| true))
 }
 
-/// Whether a member has only private addresses in a cluster that is on the internet. An IPv6 address does not show that it is:
-/// machines of a LAN have public ones. Nor does a member that is out of service: then these are all there is.
+/// Whether a member has only private addresses while another member has a public IPv4 address. Public IPv6 addresses
+/// are ignored, because machines on a LAN have them too. Members that are out of service are ignored, because the
+/// private addresses are then the only ones left.
 #[must_use]
 pub fn is_behind_nat(view: &ClusterView, member: &Member) -> bool {
     let is_public = |ip: &IpAddr| ip.is_ipv4() && !is_private(*ip) && !ip.is_loopback();
@@ -79,3 +81,5 @@ mod tests {
         assert_eq!(fitness(&it.view(), 2), Ok(()));
     }
 }
+
+//~ it>cluster public_goes_before_private_and_then_the_name_before_the_route>public_addresses_win_and_then_the_first_source nobody_is_sent_to_a_private_address_unless_all_are_private>private_node_is_eligible_only_if_all_are_private

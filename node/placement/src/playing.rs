@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use crate::{ClusterView, fallback::DEAD_AIR, fitness::is_alive, label::sorted_labels, log_holders::Logs};
 
-/// A node notices a change of programme at most this late. A claim's own time is preferred within it, so that all nodes agree.
+/// A node notices a change of programme at most this late. Within this margin the claim's timestamp is preferred, so
+/// that all nodes agree.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
 
@@ -53,11 +54,12 @@ pub struct Playing {
     /// The DJ's login name.
     #[serde(skip)]
     pub dj: Option<String>,
-    /// Milliseconds since 1970. Unknown if the change was before this node started and no claim has its time.
+    /// When this programme began, in milliseconds since 1970. Unknown if that was before this node started and no claim
+    /// records the time.
     pub since_ms: Option<u64>,
-    /// Seconds since then.
+    /// Seconds since `since_ms`.
     pub for_s: Option<u64>,
-    /// Why, as a phrase without addresses.
+    /// Why the mount plays this, as a phrase without addresses.
     pub reason: String,
     /// The error behind the reason, with secrets redacted.
     #[serde(skip)]
@@ -191,7 +193,8 @@ fn why_unclaimed(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &
 /// When each mount last changed what it plays, in milliseconds since 1970.
 pub type ChangeTimes = Arc<BTreeMap<MountName, u64>>;
 
-/// Records when mounts change what they play. No claim tells when a mount went off air, or when a waiting source took over.
+/// Records when mounts change what they play. Claims do not record when a mount went off air, or when a waiting source
+/// took over.
 #[derive(Debug, Default)]
 pub struct ChangeTracker {
     on_air: BTreeMap<MountName, (Kind, String)>,
@@ -199,7 +202,8 @@ pub struct ChangeTracker {
 }
 
 impl ChangeTracker {
-    /// Compares a view with the previous one. A mount's first programme is no change: it may be older than this process.
+    /// Compares a view with the previous one. A mount's first programme does not count as a change, because it may
+    /// predate this process.
     pub fn observe(&mut self, view: &ClusterView, logs: &Logs<'_>, now_ms: u64) -> ChangeTimes {
         let Self { on_air, times } = self;
         on_air.retain(|name, (kind, label)| {
@@ -225,3 +229,5 @@ impl ChangeTracker {
 
 #[cfg(test)]
 mod tests;
+
+//~ heard>report

@@ -1,7 +1,7 @@
-//! Who reaches whose port for other nodes (2380).
+//! Tracks which nodes can reach each other's peer port (2380).
 //!
-//! Each node tells whom it does not reach: in its load reports, and in its answers to those of others. Answers come over the
-//! connection of who asked, so that a node hears of its own port when nobody can call it.
+//! Each node lists the peers that it cannot reach, both in its load reports and in its responses to reports. A response
+//! uses the requester's connection, so a node learns that its port is blocked even if no peer can connect to it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,58 +19,59 @@ mod blocked_ports;
 pub use blocked_ports::{Closed, closed};
 pub(crate) use blocked_ports::{is_up, sentence};
 
-/// Reports come once a second. Who answers this node's, and whose own have been missing for so long, does not reach it: one
-/// may come late on a busy machine, two in a row do not, while answers come in time. Elections take no longer.
+/// A peer that responds to this node's reports, but has sent none for this long, cannot reach this node. Reports are
+/// sent every second. One may be late on a busy machine, but not two in a row while responses arrive on time. An
+/// election takes no longer than this.
 pub const REPORTS_MISSED_MS: u64 = 2_500;
 
 /// Why a port cannot be reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Why {
-    /// Nothing listens there, or a firewall says so.
+    /// The connection was refused: no process listens on the port, or a firewall rejects it.
     Refused,
-    /// Nothing comes back, as behind a firewall that drops what it does not like.
+    /// The connection timed out, as it does behind a firewall that drops packets.
     #[default]
     NoAnswer,
-    /// What is said beside it.
+    /// Any other error. The failure's message has the details.
     #[serde(other)]
     Other,
 }
 
-/// A port that one node does not reach.
+/// A node's failure to reach a peer's port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Unreached {
-    /// For how long, in milliseconds.
+    /// How long the port has been unreachable, in milliseconds.
     pub for_ms: u64,
-    /// Why.
+    /// The kind of failure.
     pub why: Why,
-    /// What the system or TLS says, where that is more.
+    /// The error message from the operating system or TLS, if it adds detail.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub said: String,
 }
 
-/// What a node told last.
+/// A node's latest list of the peers that it cannot reach.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Told {
-    /// How long ago, in milliseconds, by whichever way it came.
+    /// The age of the list in milliseconds, whether it came in a report or in a response.
     pub age_ms: u64,
-    /// For how long its own calls have not come here.
+    /// The time since the node's last request arrived at this node, in milliseconds.
     pub silent_ms: u64,
-    /// The nodes whose ports it does not reach.
+    /// The peers whose ports the node cannot reach.
     pub unreached: Arc<BTreeMap<NodeId, Unreached>>,
 }
 
 /// Whether one node reaches another's port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Way {
-    /// Nobody told of it lately.
+    /// There is no recent report.
     Unknown,
     Open,
     Closed(Unreached),
 }
 
-/// What a node told, unless that is long ago.
+/// A node's reachability report, unless it is stale.
 fn told(view: &ClusterView, node: NodeId) -> Option<&Told> {
     view.told.get(&node).filter(|told| told.age_ms < HEARD_LIMIT_MS + grace_ms(view, node))
 }
@@ -80,22 +81,22 @@ fn way(view: &ClusterView, from: NodeId, to: NodeId) -> Way {
     if let Some(unreached) = told.unreached.get(&to) {
         return Way::Closed(unreached.clone());
     }
-    // This node need not be told that it is not called.
+    // This node can tell by itself that a peer's requests have stopped arriving.
     if to == view.me && from != view.me && told.silent_ms >= REPORTS_MISSED_MS + grace_ms(view, from) {
         return Way::Closed(Unreached { for_ms: told.silent_ms, ..Unreached::default() });
     }
     Way::Open
 }
 
-/// Whether a voter counts when a majority is needed: it lives, and the leader reaches it, as far as that is known.
+/// Whether a voter counts towards a majority: it is alive, and not known to be unreachable from the leader.
 #[must_use]
 pub fn counts(view: &ClusterView, voter: NodeId) -> bool {
     let is_shut_to = |leader| leader != voter && matches!(way(view, leader, voter), Way::Closed(_));
     voter == view.me || (is_alive(view, voter) && !view.leader.is_some_and(is_shut_to))
 }
 
-/// Whether a node could lead: it and a majority of the voters reach each other. Without what it calls nothing is committed,
-/// and without who calls it nobody else can change anything.
+/// Whether a node could lead, which requires that it and a majority of the voters reach each other. A leader needs
+/// outbound connections to commit, and inbound connections to receive other nodes' writes.
 #[must_use]
 pub fn can_lead(view: &ClusterView, node: NodeId) -> bool {
     let is_open = |other: NodeId| way(view, node, other) == Way::Open && way(view, other, node) == Way::Open;
@@ -106,8 +107,7 @@ pub fn can_lead(view: &ClusterView, node: NodeId) -> bool {
     view.voters_by_set().all(has_majority)
 }
 
-/// Who could lead next: of the other voters that could, the one with most of the log, by what each is known to hold
-/// (`matched`).
+/// The best next leader: of the other voters that could lead, the one with the longest log according to `matched`.
 #[must_use]
 pub fn successor(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Option<NodeId> {
     let has_room = |id: &NodeId| view.loads.get(id).is_none_or(|heard| !heard.load.disk_full);
@@ -115,7 +115,7 @@ pub fn successor(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Op
     others.filter(|id| has_room(id) && can_lead(view, *id)).max_by_key(|id| matched.get(id).copied())
 }
 
-/// Who should lead rather than this node: nobody where this node could, or where no other voter is better off.
+/// The node to transfer leadership to; `None` if this node can lead, or if no other voter can.
 #[must_use]
 pub fn better_leader(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -> Option<NodeId> {
     if can_lead(view, view.me) { None } else { successor(view, matched) }
@@ -123,3 +123,5 @@ pub fn better_leader(view: &ClusterView, matched: &BTreeMap<NodeId, LogIndex>) -
 
 #[cfg(test)]
 mod tests;
+
+//~ Told>ReachabilityReport told#0>fresh_report told#4>report Why>FailureKind Unreached>ConnectFailure Way>PortState way>port_state counts>counts_for_majority is_shut_to>is_blocked_from silent_ms>since_request_ms heard>report with_it>connected

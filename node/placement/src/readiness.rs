@@ -4,24 +4,26 @@ use autoradio_machine::{Catalog, MountName};
 
 use crate::{ClusterView, fitness::is_alive, followers::Spread};
 
-/// After this long a node counts as ready whatever it lacks, so that one bad link does not keep it from serving its other mounts.
+/// After this long a node counts as ready even if it lacks audio, so that one bad link does not keep it from serving
+/// its other mounts.
 pub const CATCH_UP_MS_MAX: u64 = 60_000;
-/// How long it waits for the report of an origin that may be dead. Other nodes retry their reports every two seconds.
+/// How long a node waits for the report of an origin that may be dead. Other nodes retry their reports every two
+/// seconds.
 const REPORT_TIMEOUT_MS: u64 = 3_000;
 
-/// How far a returning node has come.
+/// The progress of a node that is catching up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CatchUp {
-    /// It lacks the live edge of a mount that it follows.
+    /// The node lacks the live edge of a mount that it follows.
     Behind,
-    /// It lacks nothing that it knows of, but reports may be missing.
+    /// The node has all audio that it knows of, but reports may be missing.
     Provisional,
-    /// It can serve.
+    /// The node can serve listeners.
     Done,
 }
 
-/// Judges a node that has been catching up for `for_ms`. `is_current` says whether its log of a mount is at the live edge. The
-/// catalog is passed separately because the view's may still be the one from before the return.
+/// The progress of a node that has been catching up for `for_ms`. `is_current` returns whether its log of a mount is at
+/// the live edge. The catalog is passed separately because the view's catalog may predate the node's return.
 #[must_use]
 pub fn catch_up(
     view: &ClusterView,
@@ -87,3 +89,5 @@ mod tests {
         assert_eq!([0, 5_000].map(|for_ms| judge(&it, for_ms, false)), [CatchUp::Behind, CatchUp::Done]);
     }
 }
+
+//~ heard#0>report judge>progress it>cluster

@@ -1,11 +1,11 @@
-//! Deterministic mixing: the same seed gives the same order on every node.
+//! Deterministic hashing and random numbers: the same seed gives the same order on every node.
 
-/// A stream of numbers from a seed (SplitMix64, Steele et al. 2014). Not for secrets.
+/// A seeded pseudo-random number generator (SplitMix64, Steele et al. 2014). Not for secrets.
 #[derive(Clone, Debug)]
 pub struct Dice(u64);
 
 impl Dice {
-    /// The stream of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
@@ -22,7 +22,7 @@ impl Dice {
         self.roll().checked_rem(bound).unwrap_or(0)
     }
 
-    /// Puts the items in an order (Fisher-Yates).
+    /// Shuffles the items (Fisher-Yates).
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             let other = usize::try_from(self.below(last as u64 + 1)).unwrap_or(0);
@@ -64,7 +64,9 @@ mod tests {
 
     #[test]
     fn hashes_are_fixed_for_ever() {
-        // A change here would move followers about while a cluster is being upgraded.
+        // Changing the hash would reassign followers during a rolling upgrade.
         assert_eq!((hash(""), hash("/live.ogg")), (17_665_956_581_633_026_203, 7_845_181_469_197_765_962));
     }
 }
+
+//~ Dice>Rng roll>next_u64 shuffles_are_even_and_repeatable>shuffles_are_uniform_and_repeatable hashes_are_fixed_for_ever>hashes_never_change

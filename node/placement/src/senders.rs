@@ -26,8 +26,10 @@ pub fn should_be_left(view: &ClusterView) -> bool {
     may_be_cut_off(view) && reached <= view.voters.len() / 2
 }
 
-/// Where nodes take sources, with TLS or without, best first for a sender of `mount`: healthy nodes, and among them those whose
-/// log has reached `recent` (an epoch and a sequence number), and then those that have a log. They have the least to fetch.
+/// The addresses at which nodes accept sources, with or without TLS, best first for a sender of `mount`.
+///
+/// Healthy nodes come first. Among them, nodes whose log has reached `recent` (an epoch and a sequence number) come
+/// first, and then nodes that have any log, because they have the least to fetch.
 #[must_use]
 pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
     let mut members: Vec<_> = view.catalog.members.values().collect();
@@ -101,3 +103,5 @@ mod tests {
         assert_eq!(told, ["192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
     }
 }
+
+//~ heard#0>report place>endpoint places>endpoints told>listed should_be_left>should_sender_leave it>cluster who_came_with_tls_is_told_only_of_nodes_that_have_it>tls_sender_gets_only_nodes_with_https

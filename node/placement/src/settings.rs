@@ -1,5 +1,5 @@
-//! What all nodes share. The cluster's word counts; where it never decided, since it was founded by an earlier version, the
-//! node's own options do; else the default.
+//! Cluster-wide settings. The value stored in the cluster takes precedence. A cluster that was created by an earlier
+//! release may have none; the node's own option then applies, or else the default.
 
 use std::time::Duration;
 
@@ -9,27 +9,27 @@ use autoradio_text::{redact, shell};
 /// The settings in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterSettings {
-    /// The domain, in lower case without the dot at the end; empty for none.
+    /// The domain, in lower case without the trailing dot; empty for none.
     pub domain: String,
-    /// Names for the zone's NS records: members' names, or full ones; empty for the first members by name.
+    /// The zone's name servers, as member names or full host names; empty to use the first members by name.
     pub nameservers: Vec<String>,
-    /// How long addresses may be cached, in seconds: a dead node is out of every cache after it.
+    /// The TTL of address records, in seconds. A dead node leaves every cache within this time.
     pub dns_ttl_s: u32,
-    /// How long NS records may be cached, in seconds: what delegates the zone cannot change in real time anyway.
+    /// The TTL of NS records, in seconds. It can be long, because the delegation cannot change quickly anyway.
     pub dns_ns_ttl_s: u32,
     /// How long "there is no such name" may be cached, in seconds (SOA minimum, RFC 2308).
     pub dns_negative_ttl_s: u32,
-    /// How long listeners are held when their mount lost its source.
+    /// How long listeners stay connected after their mount has lost its source.
     pub hold: Duration,
     /// How listeners are spread over the nodes.
     pub lb_policy: LbPolicy,
-    /// Whether dead voters are replaced, and their number is kept odd.
+    /// Whether dead voters are replaced, and the number of voters is kept odd.
     pub autopilot: bool,
-    /// Whom the CA may write to; empty where no certificates are ordered.
+    /// The contact address of the ACME account; empty if no certificates are ordered.
     pub acme_email: String,
     /// The URL of the CA's directory.
     pub acme_directory: String,
-    /// How long browsers are to insist on HTTPS, in seconds; 0 where they are not told to.
+    /// The HSTS `max-age`, in seconds; 0 to send no HSTS header.
     pub hsts_s: u32,
     /// Whether a node without a majority rejects new sources, because it cannot know of revoked passwords.
     pub sources_need_majority: bool,
@@ -42,7 +42,7 @@ impl Default for ClusterSettings {
 }
 
 impl ClusterSettings {
-    /// What counts where the cluster decided `kept`, and this node was `given` options.
+    /// Resolves the settings from the cluster's `stored` values and this node's `options`.
     #[must_use]
     pub fn of(kept: &Settings, given: &Settings) -> Self {
         let text = |setting| in_force(setting, kept.get(&setting).or_else(|| given.get(&setting)));
@@ -55,7 +55,7 @@ impl ClusterSettings {
             dns_ns_ttl_s: seconds(Setting::DnsNsTtl),
             dns_negative_ttl_s: seconds(Setting::DnsNegativeTtl),
             hold: time(Setting::Hold),
-            // A newer version may know more words: its cluster is balanced all the same.
+            // A newer release may have stored a policy that this one cannot parse. Use the default then.
             lb_policy: text(Setting::LbPolicy).parse().unwrap_or_default(),
             autopilot: text(Setting::Autopilot) != "false",
             acme_email: text(Setting::AcmeEmail).to_owned(),
@@ -65,14 +65,14 @@ impl ClusterSettings {
         }
     }
 
-    /// The domain, where there is one.
+    /// The domain, if one is set.
     #[must_use]
     pub fn domain(&self) -> Option<&str> {
         Some(self.domain.as_str()).filter(|domain| !domain.is_empty())
     }
 }
 
-/// What a setting is unless it is set.
+/// A setting's default value.
 #[must_use]
 pub const fn default_of(setting: Setting) -> &'static str {
     match setting {
@@ -88,25 +88,26 @@ pub const fn default_of(setting: Setting) -> &'static str {
     }
 }
 
-/// The text in force for what was decided, or not.
+/// The effective value of a setting: `value`, or the default if that is missing or empty.
 #[must_use]
 pub fn in_force(setting: Setting, decided: Option<&String>) -> &str {
     decided.map(String::as_str).filter(|text| !text.is_empty()).unwrap_or(default_of(setting))
 }
 
-/// What a new cluster decides: everything, so that options of nodes that join later decide nothing.
+/// The settings that a new cluster stores. It stores all of them, so that the options of nodes that join later have no
+/// effect.
 #[must_use]
 pub fn founding(given: &Settings) -> Settings {
     Setting::ALL.into_iter().map(|setting| (setting, given.get(&setting).cloned().unwrap_or_default())).collect()
 }
 
-/// What this node was given and the cluster never decided.
+/// This node's options for which the cluster has no stored value.
 #[must_use]
 pub fn undecided(kept: &Settings, given: &Settings) -> Settings {
     given.iter().filter(|(setting, _)| !kept.contains_key(setting)).map(|(s, text)| (*s, text.clone())).collect()
 }
 
-/// A sentence for each option that says something else than the cluster.
+/// A warning for each of this node's options that conflicts with the cluster's stored value.
 #[must_use]
 pub fn differences(kept: &Settings, given: &Settings) -> Vec<String> {
     let difference = |(setting, own): (&Setting, &String)| {
@@ -116,8 +117,8 @@ pub fn differences(kept: &Settings, given: &Settings) -> Vec<String> {
             |text: &str| if text.is_empty() { "none".to_owned() } else { format!("{:?}", redact::urls_in(text)) };
         (own != ours).then(|| {
             format!(
-                "the cluster's {setting} is {}, and counts: that of this node's options or environment, {}, does not. Take \
-                 it out there, or change it for all nodes: radioctl cluster set {setting} {}",
+                "the cluster's {setting} is {}, which overrides {} from this node's options or environment. Remove \
+                the option there, or change the setting for all nodes: radioctl cluster set {setting} {}",
                 shown(ours),
                 shown(own),
                 shell::quote(redact::urls_in(own)),
@@ -154,7 +155,7 @@ mod tests {
         assert_eq!(undecided(&kept, &given), settings(&[(Setting::DnsTtl, "1m")]));
         let founded = founding(&given);
         assert_eq!((founded.len(), founded[&Setting::Domain].as_str()), (Setting::ALL.len(), "b.example"));
-        assert!(undecided(&founded, &kept).is_empty(), "who joins decides nothing");
+        assert!(undecided(&founded, &kept).is_empty(), "a joining node's options have no effect");
     }
 
     #[test]
@@ -162,9 +163,11 @@ mod tests {
         let kept = settings(&[(Setting::Domain, ""), (Setting::Hold, "30s"), (Setting::DnsTtl, "20s")]);
         let given = settings(&[(Setting::Domain, "b.example"), (Setting::Hold, ""), (Setting::DnsTtl, "1m")]);
         insta::assert_snapshot!(differences(&kept, &given).join("\n"), @r#"
-        the cluster's domain is none, and counts: that of this node's options or environment, "b.example", does not. Take it out there, or change it for all nodes: radioctl cluster set domain b.example
-        the cluster's dns-ttl is "20s", and counts: that of this node's options or environment, "1m", does not. Take it out there, or change it for all nodes: radioctl cluster set dns-ttl 1m
+        the cluster's domain is none, which overrides "b.example" from this node's options or environment. Remove the option there, or change the setting for all nodes: radioctl cluster set domain b.example
+        the cluster's dns-ttl is "20s", which overrides "1m" from this node's options or environment. Remove the option there, or change the setting for all nodes: radioctl cluster set dns-ttl 1m
         "#);
-        assert!(differences(&Settings::new(), &given).is_empty(), "nothing was decided");
+        assert!(differences(&Settings::new(), &given).is_empty(), "the cluster has no stored values");
     }
 }
+
+//~ kept>stored given>options decided>value founding>initial_settings undecided>not_stored the_clusters_word_counts_then_the_nodes_then_the_default>stored_value_overrides_option_and_default

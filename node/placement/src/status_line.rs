@@ -1,14 +1,14 @@
-//! A node in one line, for `systemctl status`.
+//! A one-line summary of the node, for `systemctl status`.
 
 use std::collections::BTreeMap;
 
 use crate::{ClusterView, fitness::is_alive, health::health, log_holders::Logs, playing::of_active_mounts};
 
-/// More mounts than these are counted, and not named.
+/// The maximum number of mounts that are listed by name. More are only counted.
 const NAMED_MAX: usize = 3;
 
-/// As `healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 1 source`, then the first impaired mount and the gravest
-/// problem.
+/// Returns a line such as `healthy · 3/3 · origin of /live.ogg · 512 listeners · playing: 1 source`, followed by the
+/// first impaired mount and the most serious problem.
 #[must_use]
 pub fn status_line(view: &ClusterView) -> String {
     let (health, members) = (health(view), &view.catalog.members);
@@ -63,3 +63,5 @@ mod tests {
         assert!(line.starts_with("degraded · 2/3") && line.contains("host3"), "{line}");
     }
 }
+
+//~ it>cluster it_says_how_the_cluster_is_and_what_this_node_does>line_shows_cluster_health_and_local_work

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// What a busy machine may need to respond.
+/// The time that a busy machine may need to respond.
 const RESPONSE_TIME: Duration = Duration::from_millis(300);
 /// A holder is given at least this long, because it may lose its mount.
 const HOLDER_MIN: Duration = Duration::from_millis(500);
@@ -11,26 +11,27 @@ const BUSY_MAX: Duration = Duration::from_secs(2);
 /// A request and its response, a retransmission, and the wait before it.
 const ROUND_TRIPS_WITH_LOSS: u32 = 4;
 
-/// For a node that is probably dead: the previous holder, or one whose reports have stopped. Every failover takes this long.
+/// The timeout for a node that is probably dead: the previous holder, or a node whose reports have stopped. Every
+/// failover takes this long.
 #[must_use]
 pub fn suspect(round_trip: Duration) -> Duration {
     RESPONSE_TIME + round_trip * 3 / 2
 }
 
-/// For one request to the holder about its source.
+/// The timeout for one request to the holder about its source.
 #[must_use]
 pub fn holder(round_trip: Duration) -> Duration {
     suspect(round_trip).max(HOLDER_MIN)
 }
 
-/// For a node whose reports arrive. It may have frames that no other node has, so the wait is as long as the audio that
-/// listeners have `buffered` allows, and always outlasts a lost packet.
+/// The timeout for a node whose reports arrive. It may have frames that no other node has, so the wait is as long as
+/// the listeners' `buffered` audio allows, and always outlasts a lost packet.
 #[must_use]
 pub fn reachable(round_trip: Duration, buffered: Duration) -> Duration {
     buffered.min(BUSY_MAX).max(RESPONSE_TIME + round_trip * ROUND_TRIPS_WITH_LOSS)
 }
 
-/// For fetching the frames that this node lacks.
+/// The timeout for fetching the frames that this node lacks.
 #[must_use]
 pub fn fetch(round_trip: Duration) -> Duration {
     BUSY_MAX + round_trip * ROUND_TRIPS_WITH_LOSS

@@ -1,4 +1,4 @@
-//! Whether a new source may take a mount that another claim holds.
+//! Decides whether a new source may take over a mount that is already claimed.
 
 use std::time::Duration;
 
@@ -8,53 +8,58 @@ use autoradio_machine::{
 
 use crate::{ClusterView, fallback::is_heard, fitness::is_alive, link};
 
-/// A holder that says nothing for so long is overtaken: a hiccup of a machine must not cost a living source its mount.
+/// A holder loses its mount after this long without a response. A brief stall of its machine must not cost a working
+/// source the mount.
 pub const HOLDER_SILENT_MS: u64 = 3_000;
-/// One that was not heard for [`HOLDER_SILENT_MS`] before it was asked is given so long: it may be the asking node that slept.
+/// The timeout for a holder whose reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It is not zero, because
+/// the requesting node may be the one that was suspended.
 pub const ASKED_MIN_MS: u64 = 1_000;
-/// A source that sent nothing for so long has stalled: encoders send several times a second.
+/// A source has stalled after this long without data. Encoders send several times a second.
 pub const SOURCE_STALLED_MS: u64 = 3_000;
-/// The same when listeners' buffers are running out.
+/// Replaces [`SOURCE_STALLED_MS`] when listeners' buffers are running out.
 pub const URGENT_IDLE_MS: u64 = 1_000;
-/// How long a holder is asked then: one request and its timeout.
+/// How long a holder has to respond when listeners' buffers are running out: one request and its timeout.
 const URGENT_ASK_MS: u64 = 450;
-/// Lossless silence takes no room, and fills an Ogg page in 27 s.
+/// Replaces [`SOURCE_STALLED_MS`] for lossless audio, where silence compresses so well that an Ogg page takes 27 s to
+/// fill.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
 
-/// Its value is the name of the node whose turn it is to restart.
+/// The store key that holds the name of the node whose turn it is to restart.
 pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 
-/// Whether a claim stands against a newcomer of no higher priority while its node restarts: an encoder is carried over to the next
-/// process. Who may be that encoder, and a fallback, do not wait for a process that may never come.
+/// Whether a claim is protected against a newcomer of no higher priority while its node restarts. An encoder's claim
+/// is, because its connection is handed to the next process. A fallback, or a newcomer that may be the same encoder,
+/// does not wait for a process that may never start.
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
     let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
     is_encoder && !newcomer.is_fallback() && !may_be_back(holder, newcomer)
 }
 
-/// What the holder said when it was asked about the mount.
+/// The result of querying a mount's holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HolderAnswer {
-    /// It answered. For a claim of this node itself: what this node knows.
+    /// The holder responded. For this node's own claim, the fields hold the local state.
     Answered {
-        /// Whether a source is connected there. A holder says so from the moment it proposes the claim.
+        /// Whether a source is connected to the holder. True from the moment that the holder proposes its claim.
         has_source: bool,
         /// How long ago the source last sent something, in milliseconds.
         source_idle_ms: u64,
-        /// The epoch it holds.
+        /// The epoch of the holder's claim.
         epoch: u64,
     },
-    /// It did not answer in time, or could not be reached.
+    /// The holder did not respond in time, or could not be reached.
     NoAnswer {
-        /// For how long it has been asked, in milliseconds.
+        /// The time since the first request, in milliseconds.
         asked_ms: u64,
     },
-    /// Its machine says that nobody listens there any more: the node has ended.
+    /// The connection was refused, so the holder's process has exited.
     Ended,
 }
 
 impl HolderAnswer {
-    /// The same without the time that the network may take for a request, to be compared with the limits of a LAN.
+    /// Subtracts the time that the network may need for a request, so that the result can be compared with LAN
+    /// timeouts.
     #[must_use]
     pub fn net_of(self, round_trip: Duration) -> Self {
         let Self::NoAnswer { asked_ms } = self else { return self };
@@ -62,62 +67,67 @@ impl HolderAnswer {
     }
 }
 
-/// Whether a newcomer may be the source that holds the mount, back after its line broke: its own dead connection is in its way
-/// then, which nobody has said goodbye on. Encoders take "in use" as final, so that it waits for what comes of that.
+/// Whether a newcomer may be the holder's own encoder, reconnecting after a network failure. Its dead connection then
+/// still holds the mount. Encoders treat "in use" as final, so such a newcomer waits until the state of the old
+/// connection is known.
 #[must_use]
 pub fn may_be_back(holder: &Origin, newcomer: &Origin) -> bool {
     (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
 }
 
-/// Whether a newcomer surely is the source that holds the mount: both number their frames, under one name.
+/// Whether a newcomer is certainly the holder's own source: both number their frames, and have the same sender id.
 #[must_use]
 pub fn is_same_sender(holder: &Origin, newcomer: &Origin) -> bool {
     holder.dj == newcomer.dj && holder.sender.zip(newcomer.sender).is_some_and(|(one, other)| one.id == other.id)
 }
 
-/// Whether it is that, by a later connection: it has left the other, and nobody needs to be asked.
+/// Whether a newcomer is a later connection of the same sender. The sender has then left the old connection, so the
+/// holder need not be queried.
 #[must_use]
 pub fn has_moved(holder: &Origin, newcomer: &Origin) -> bool {
     is_same_sender(holder, newcomer) && holder.sender.map(|it| it.turn) < newcomer.sender.map(|it| it.turn)
 }
 
-/// What becomes of a sender that holds the mount by another connection. One that it gave up may be carried out late, and must not
-/// take the mount from its next.
+/// Decides between two connections of the same sender. An abandoned connection may be processed late, and must not take
+/// the mount from a later one.
 #[must_use]
 pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     if has_moved(newcomer, &present.origin) {
         return Some(Decision::Busy);
     }
     let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
-    let why = || "its sender goes on here".to_owned();
+    let why = || "the sender has reconnected to this node".to_owned();
     has_moved(&present.origin, newcomer).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// How long a source of this codec has to send nothing before a newcomer gets its mount, in milliseconds.
+/// How long a source of this codec must be idle before a newcomer gets its mount, in milliseconds.
 #[must_use]
 pub fn stalled_ms(codec: &str, may_be_back: bool) -> u64 {
     if codec.contains("flac") && !may_be_back { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
 }
 
-/// For how long a node has to leave questions without an answer until it is taken for dead, by how long ago its last report came
-/// (`None`: never).
+/// How long a node may fail to respond before it counts as dead, given the age of its last report (`None` if it has
+/// never reported).
 pub(crate) fn patience_ms(heard_age_ms: Option<u64>) -> u64 {
     if heard_age_ms.is_none_or(|age| age >= HOLDER_SILENT_MS) { ASKED_MIN_MS } else { HOLDER_SILENT_MS }
 }
 
-/// Whether the source that holds the mount sent nothing since a newcomer came, so many milliseconds ago.
+/// Whether the holder's source has sent nothing since a newcomer arrived, `waited_ms` ago.
 #[must_use]
 pub fn is_mute(answer: HolderAnswer, came_ms: u64) -> bool {
     matches!(answer, HolderAnswer::Answered { has_source: true, source_idle_ms, .. } if source_idle_ms >= came_ms)
 }
 
-/// Whether a newcomer of a higher priority takes the mount over from who holds it.
+/// Decides a takeover if the newcomer has a higher priority than the holder.
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
     let why = || match present.origin.is_fallback() || present.origin.is_relay() {
-        true => "a source has come".to_owned(),
-        false => format!("a source of priority {} gives way to one of {}", present.origin.priority, newcomer.priority),
+        true => "a source has connected".to_owned(),
+        false => format!(
+            "a source of priority {} is replaced by one of priority {}",
+            present.origin.priority, newcomer.priority
+        ),
     };
     (newcomer.priority > present.origin.priority).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
@@ -131,12 +141,12 @@ pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim)
     is_long_gone && is_heard(view, mount, claim.epoch)
 }
 
-/// Whether a source that gave way to another may have the mount back.
+/// Whether a displaced source may take the mount back.
 #[must_use]
 pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, source: &Origin) -> bool {
     claim.is_none_or(|claim| {
         let present = &claim.origin;
-        // Who asked for the place did not take it: the claim is still this source's own.
+        // The challenger never completed its takeover, so the claim still belongs to this source.
         let is_own = (present.node, &present.source, &present.dj) == (source.node, &source.source, &source.dj);
         present.priority < source.priority
             || is_own
@@ -147,28 +157,30 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
 /// What to do with the new source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Nobody holds the mount: claim it where there is no key.
+    /// The mount is unclaimed: claim it, provided that its key does not exist.
     Free,
-    /// Claim it over the old claim, if that is still at this revision.
+    /// Replace the old claim, provided that it is still at this revision.
     TakeOver {
         /// The mod revision that the claim's key must have.
         expected_mod_revision: Revision,
-        /// Why, for the log.
+        /// The reason, for the log.
         why: String,
     },
-    /// A source is sending: 403.
+    /// Another source is sending: reject the new one with 403.
     Busy,
-    /// The holder is to be asked again: it may only be slow.
+    /// Query the holder again, because it may only be slow.
     AskAgain,
 }
 
-/// Decides. A relay's node is left alone while it lives: it sees to another connection itself. One that says nothing is given less
-/// time than an encoder's, since whoever takes its place goes on where it ended. `heard_age_ms` is how long ago the holder's last
-/// report came; `None`: never.
+/// Decides whether a new source gets the mount. `report_age_ms` is the age of the holder's last report; `None` if it
+/// has never reported.
+///
+/// A relay keeps its claim while its node responds, because that node reconnects by itself. An unresponsive relay node
+/// gets less time than an encoder's node, because its successor resumes where it stopped.
 #[must_use]
 pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answer: HolderAnswer) -> Decision {
     let Some(claim) = claim else { return Decision::Free };
-    // An epoch beyond what etcd's revisions can be cannot be compared with: leave such a claim alone.
+    // An epoch outside the range of etcd revisions cannot be compared, so leave the claim alone.
     let Ok(expected_mod_revision) = Revision::try_from(claim.epoch) else { return Decision::Busy };
     let holder = if claim.origin.node == me { "this node".to_owned() } else { format!("node {:x}", claim.origin.node) };
     let why = match answer {
@@ -179,13 +191,13 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answ
             }
             format!("the source at {holder} (epoch {epoch}) sent nothing for {source_idle_ms} ms")
         }
-        HolderAnswer::Answered { has_source: false, .. } => format!("{holder} has no source any more"),
-        HolderAnswer::Ended => format!("{holder} has ended"),
+        HolderAnswer::Answered { has_source: false, .. } => format!("{holder} no longer has a source"),
+        HolderAnswer::Ended => format!("{holder} has exited"),
         HolderAnswer::NoAnswer { asked_ms } => {
             if asked_ms < if claim.origin.is_relay() { ASKED_MIN_MS } else { patience_ms(heard_age_ms) } {
                 return Decision::AskAgain;
             }
-            format!("{holder} did not answer for {asked_ms} ms")
+            format!("{holder} did not respond for {asked_ms} ms")
         }
     };
     Decision::TakeOver { expected_mod_revision, why }
@@ -197,7 +209,7 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, heard_age_ms: Option<u64>, answ
 pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderAnswer) -> Option<Decision> {
     let why = match answer {
         HolderAnswer::NoAnswer { asked_ms } if asked_ms >= URGENT_ASK_MS => {
-            format!("its node did not answer for {asked_ms} ms")
+            format!("its node did not respond for {asked_ms} ms")
         }
         // The holder's own node starts the fallback for a stalled source.
         HolderAnswer::Answered { has_source: true, source_idle_ms, .. }
@@ -215,8 +227,7 @@ mod tests {
     use super::*;
     use crate::example::{Example, name};
 
-    /// A DJ whose line broke for a second was locked out by his own dead connection.
-    /// A standby encoder that tried again and again got the mount of a dj whose node was upgraded.
+    /// Regression test: a standby encoder that kept retrying took the mount of a DJ whose node was being upgraded.
     #[test]
     fn only_an_encoders_claim_outlives_a_restart_and_only_against_others() {
         let of = |source: &str, priority| Origin {
@@ -230,6 +241,7 @@ mod tests {
         assert!(!outlives_restart(&of("a", RELAY_PRIORITY), &of("b", RELAY_PRIORITY)));
     }
 
+    /// Regression test: a DJ whose network failed for a second was locked out by their own dead connection.
     #[test]
     fn who_is_back_waits_for_his_own_dead_connection() {
         let origin = |source: &str, user_agent: &str| Origin {
@@ -248,7 +260,7 @@ mod tests {
         assert!(!may_be_back(&holder, &Origin { dj: "anna".into(), ..holder.clone() }));
         let answered = |source_idle_ms| HolderAnswer::Answered { has_source: true, source_idle_ms, epoch: 17 };
         assert!(is_mute(answered(900), 0) && is_mute(answered(1_400), 500));
-        assert!(!is_mute(answered(20), 100), "it lives, and is another");
+        assert!(!is_mute(answered(20), 100), "the holder is still sending, so it is a different source");
         assert!(!is_mute(HolderAnswer::Ended, 0));
     }
 
@@ -270,7 +282,7 @@ mod tests {
         }
         assert!(
             by_priority(&claim, &Origin { priority: -100, ..Origin::default() }).is_some(),
-            "every encoder is heard first"
+            "every encoder outranks a relay"
         );
     }
 
@@ -289,11 +301,11 @@ mod tests {
             (Some(100), answered(false, 0), over),
             (Some(9_000), answered(true, 0), busy),
             (Some(100), HolderAnswer::Ended, over),
-            // Half a second's hiccup cost a living source its mount.
+            // A stall of half a second must not cost a working source its mount.
             (Some(100), silent(500), again),
             (Some(100), silent(2_999), again),
             (Some(100), silent(3_000), over),
-            // The one that asks has just woken, or started.
+            // The requesting node has just resumed or started.
             (Some(9_000), silent(500), again),
             (None, silent(500), again),
             (Some(9_000), silent(1_000), over),
@@ -339,3 +351,5 @@ mod tests {
         }
     }
 }
+
+//~ HOLDER_SILENT_MS>HOLDER_TIMEOUT_MS ASKED_MIN_MS>SUSPECT_HOLDER_TIMEOUT_MS URGENT_ASK_MS>URGENT_TIMEOUT_MS HolderAnswer>HolderResponse Answered>Responded NoAnswer>NoResponse Ended>Exited AskAgain>Retry asked_ms>waited_ms came_ms>waited_ms heard_age_ms>report_age_ms patience_ms>response_timeout_ms is_mute>is_idle_since may_be_back>may_be_reconnect heard#0>report silent>no_response who_is_back_waits_for_his_own_dead_connection>reconnecting_encoder_is_recognized table>decision_depends_on_response_and_report_age a_relay_is_taken_over_when_its_node_is_dead_and_at_once>relay_is_taken_over_quickly_but_only_from_a_dead_node

@@ -1,12 +1,14 @@
-//! Whose turn it is, where any node could do something and one should.
+//! Orders the nodes for a task that any node could do, but only one should.
 
 use autoradio_machine::NodeId;
 
 use crate::ClusterView;
 
-/// How many of the members that `may` come before this node by `rank`; `None` where it is no member.
+/// The number of eligible members that come before this node by `rank`; `None` if this node is not a member.
 pub fn turn<K: Ord>(view: &ClusterView, may: impl Fn(NodeId) -> bool, rank: impl Fn(NodeId) -> K) -> Option<u32> {
     let me = rank(view.me);
     let before = view.catalog.members.keys().filter(|node| may(**node) && rank(**node) < me).count();
     view.catalog.members.contains_key(&view.me).then(|| u32::try_from(before).unwrap_or(u32::MAX))
 }
+
+//~ may>is_eligible

@@ -13,7 +13,8 @@ use crate::{
     seeded_hash::{hash, mix},
 };
 
-/// Children of one node. One fewer than the six copies that a node may send, which leaves room for a child of a failed node.
+/// The maximum number of children of one node. A node may send six copies, so this leaves room for a child of a failed
+/// node.
 pub const CHILDREN_MAX: usize = 5;
 
 /// Round trips are compared in steps of this size, so that measurement noise does not rearrange a tree.
@@ -28,39 +29,39 @@ const HOP: u32 = 2;
 /// traffic and lose fewer packets; short paths only save delay.
 const LINK_WEIGHT: u32 = 4;
 
-/// The living nodes and the distances between them: what is the same for the trees of all mounts.
+/// The reachable nodes and the distances between them, computed once for the trees of all mounts.
 #[derive(Clone, Debug)]
 pub struct Topology<'a> {
     view: &'a ClusterView,
     spread: Spread,
     nodes: Vec<(NodeId, &'a Load)>,
-    /// From each node to each, in steps.
+    /// The distance between each pair of nodes, in steps.
     distances: Vec<Vec<u32>>,
 }
 
-/// Who copies a mount from whom. It is empty while the mount has no living origin.
+/// The node from which each node copies a mount. The tree is empty while the mount has no reachable origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tree {
-    /// The origin first. A parent stands before its children.
+    /// The origin comes first, and each parent comes before its children.
     members: Vec<Member>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Member {
     node: NodeId,
-    /// Its index in the topology.
+    /// The node's index in the topology.
     index: usize,
-    /// Its parent's index among the members.
+    /// The parent's index among the members.
     parent: Option<usize>,
     children: usize,
-    /// The length of its path from the origin, in steps.
+    /// The length of the path from the origin, in steps.
     path: u32,
-    /// False while it has no frame yet.
+    /// False until the node has a frame.
     can_feed: bool,
 }
 
 impl<'a> Topology<'a> {
-    /// As a view has them.
+    /// Computes the topology of a view.
     #[must_use]
     pub fn of(view: &'a ClusterView) -> Self {
         let is_living = |id: &NodeId| view.catalog.members.contains_key(id) && is_alive(view, *id);
@@ -82,7 +83,8 @@ impl<'a> Topology<'a> {
         Self { view, spread: Spread::of(view), nodes, distances }
     }
 
-    /// The tree over the mount's origin, its followers, the nodes that report a copy, and `joining`, which is about to.
+    /// The tree over the mount's origin, its followers, the nodes that report a copy, and `joining`, which is about to
+    /// start one.
     #[must_use]
     pub fn tree(&self, mount: &MountName, joining: Option<NodeId>) -> Tree {
         let origin = self.view.catalog.origins.get(mount).map(|claim| claim.origin.node);
@@ -101,7 +103,7 @@ impl<'a> Topology<'a> {
         members.sort_by_cached_key(|it| (it.node != origin, !mix(seed ^ mix(it.node))));
         members[0].children = followers.len();
         for at in 1..members.len() {
-            // The followers are what survives the origin, so they get each frame first.
+            // The followers must survive the origin with all its frames, so they copy from it directly.
             let is_follower = followers.contains(&members[at].node);
             let nearest = self.candidates(&members, at, CHILDREN_MAX).min().filter(|_| !is_follower);
             let parent = nearest.map_or(0, |(.., parent)| parent);

@@ -35,11 +35,11 @@ const FORGIVEN_MS: u64 = 600_000;
 /// How an upstream has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// It rejected the subscription, or ended it.
+    /// The upstream rejected the subscription, or ended it.
     Ended,
-    /// It did not respond in time.
+    /// The upstream did not respond in time.
     TimedOut,
-    /// It sends nothing, or slower than the stream plays, while other nodes have more.
+    /// The upstream sends nothing, or slower than real time, while other nodes have newer frames.
     Stalled,
 }
 
@@ -62,7 +62,7 @@ impl CopyState<'_> {
         is_alive(self.view, node) && log.is_some_and(|log| (log.epoch, log.seq) > self.newest)
     }
 
-    /// Whether the origin is sending, and `node` receives nothing of it.
+    /// Whether the origin is sending, but `node` receives no frames.
     fn is_dormant(&self, node: NodeId) -> bool {
         let is_live =
             |node| self.view.loads.get(&node).and_then(|it| it.load.mounts.get(self.mount)).is_some_and(|log| log.live);
@@ -74,13 +74,13 @@ impl CopyState<'_> {
     }
 }
 
-/// What one copy remembers of its upstreams.
+/// Chooses the upstream of one copy, and remembers which upstreams have failed.
 #[derive(Clone, Debug, Default)]
 pub struct UpstreamChoice {
     failed: BTreeMap<NodeId, Failed>,
     /// The copy's newest frame when another node was first seen to have more, and when that was.
     behind: Option<(Place, u64)>,
-    /// Stalls since then. If the frames cannot be had, the attempts become rare.
+    /// The number of stalls since `behind` was set. If no node supplies the frames, attempts become less frequent.
     stalls: u32,
     lag: Lag,
     /// Whether the last upstream stalled, so that the next one must have more than this copy.
@@ -90,7 +90,7 @@ pub struct UpstreamChoice {
 #[derive(Clone, Copy, Debug, Default)]
 struct Failed {
     at_ms: u64,
-    /// Failures since it last sent a frame.
+    /// Failures since the node last sent a frame.
     in_a_row: u32,
     strikes: u32,
 }
@@ -100,7 +100,7 @@ fn doubled((first, longest): (u64, u64), count: u32) -> u64 {
 }
 
 impl UpstreamChoice {
-    /// Records a failure. `had_frames`: the subscription had delivered something before.
+    /// Records a failure. `had_frames` is whether the subscription had delivered any frame.
     pub fn fail(&mut self, node: NodeId, failure: Failure, had_frames: bool, now_ms: u64) {
         self.failed.retain(|_, failed| now_ms < failed.at_ms + FORGIVEN_MS);
         let failed = self.failed.entry(node).or_default();
@@ -171,3 +171,5 @@ impl UpstreamChoice {
 
 #[cfg(test)]
 mod tests;
+
+//~ Failed>FailureRecord FORGIVEN_MS>FAILURE_EXPIRY_MS forgive>clear_failures doubled>backoff_ms heard>report silent_ms>idle_ms place>position

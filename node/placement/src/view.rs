@@ -1,4 +1,4 @@
-//! The cluster as one immutable picture, for every decision.
+//! An immutable snapshot of the cluster, which is the input of every decision.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -21,27 +21,27 @@ use crate::{
 pub struct ClusterView {
     /// This node.
     pub me: NodeId,
-    /// What the store says.
+    /// The mounts, members and claims in the store.
     pub catalog: Catalog,
-    /// What all nodes share, as it is in force here.
+    /// The cluster-wide settings in force on this node.
     pub settings: Arc<ClusterSettings>,
-    /// Who leads, where known.
+    /// The Raft leader, if known.
     pub leader: Option<NodeId>,
-    /// Who votes.
+    /// The Raft voters.
     pub voters: Vec<NodeId>,
-    /// The sets of voters of which each must have a majority: more than one while a change of voters is unfinished. Empty: one,
-    /// of all who vote.
+    /// The voter sets that must each have a majority. There are several during a change of voters. Empty means the
+    /// single set `voters`.
     pub voter_sets: Vec<Vec<NodeId>>,
-    /// Whether a majority of voters is in reach (from the leader's point of view, or by having a live leader).
+    /// Whether a majority of voters is reachable. A follower infers this from having a live leader.
     pub quorum: bool,
-    /// What each node said of itself last, with its age; without those that were never heard.
+    /// Each node's latest load report. Nodes that have never reported are absent.
     pub loads: BTreeMap<NodeId, Heard>,
-    /// What each node told last of whose ports it reaches, this node included.
+    /// Each node's latest list of unreachable peers, including this node's.
     pub told: BTreeMap<NodeId, Told>,
 }
 
 impl ClusterView {
-    /// Why the mount's last source was refused, if that was lately.
+    /// Why the mount's last source was refused, if that happened recently.
     #[must_use]
     pub fn refused(&self, mount: &MountName) -> Option<&String> {
         self.loads
@@ -49,19 +49,19 @@ impl ClusterView {
             .find_map(|(id, heard)| heard.load.refused.get(mount).filter(|_| crate::fitness::is_alive(self, *id)))
     }
 
-    /// The sets of voters of which each must have a majority.
+    /// The voter sets that must each have a majority.
     pub fn voters_by_set(&self) -> impl Iterator<Item = &[NodeId]> {
         let one = self.voter_sets.is_empty().then_some(self.voters.as_slice());
         one.into_iter().chain(self.voter_sets.iter().map(Vec::as_slice))
     }
 }
 
-/// A load report and when it came.
+/// A node's load and the age of that information.
 #[derive(Clone, Debug, Default)]
 pub struct Heard {
-    /// How long ago it came, in milliseconds; 0 for this node itself.
+    /// The time since the report arrived, in milliseconds; 0 for this node's own report.
     pub age_ms: u64,
-    /// The report.
+    /// The reported load.
     pub load: Arc<Load>,
 }
 
@@ -72,73 +72,77 @@ impl Heard {
         self.age_ms.saturating_sub(self.load.links.get(&me).map_or(0, Link::grace_ms))
     }
 
-    /// Whether [`Heard::net_age_ms`] is below `limit_ms`. It runs for each node in each DNS query, and rarely needs the link.
+    /// Whether [`LoadReport::net_age_ms`] is below `limit_ms`. This runs for each node in each DNS query, so it looks
+    /// up the link only if needed.
     #[must_use]
     pub fn is_within(&self, limit_ms: u64, me: NodeId) -> bool {
         self.age_ms < limit_ms || self.net_age_ms(me) < limit_ms
     }
 }
 
-/// What a node says of itself once a second. Never goes through the log. Versions meet here: fields may be added, and who does
-/// not know one passes over it; what an earlier version does not say has its default.
+/// The state that a node reports to its peers every second. It never goes through the Raft log.
+///
+/// Nodes of different releases exchange it, so fields may be added but never renamed. Unknown fields are ignored, and
+/// missing fields have their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Load {
-    /// Grows by one with each report; from 1 anew when the process starts.
+    /// Increases by one with each report, and restarts at 1 with the process.
     pub sequence: u64,
     /// Program version.
     pub version: String,
     /// How long the process has run, in seconds.
     pub uptime_s: u64,
-    /// Listeners now.
+    /// The number of connected listeners.
     pub listeners: u32,
-    /// Sent by its network device, or to listeners where that is more, in bytes a second, over the last few seconds.
+    /// Bytes per second sent in the last few seconds, by the network device or to listeners, whichever is more.
     pub sent_bytes_per_s: u64,
-    /// What its listeners and its replication need, see [`crate::bandwidth`]. An earlier version does not report it.
+    /// The bandwidth that the node's listeners and replication need (see [`crate::bandwidth`]). Earlier releases do not
+    /// report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_bytes_per_s: Option<u64>,
-    /// Whether its `--bwlimit` is a guess.
+    /// Whether the node's `--bwlimit` is a guess.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub bwlimit_is_guess: bool,
     /// Applied log index.
     pub applied_index: u64,
-    /// State of the local Icecast: `off`, `running`, or why it is not.
+    /// The state of the local Icecast: `off`, `running`, or the reason why it is not running.
     pub icecast: String,
-    /// Whether it answers DNS: `serving`, `off`, or why it does not; empty: an earlier version, which does not tell.
+    /// The state of the DNS server: `serving`, `idle`, `off`, or an error. Earlier releases leave it empty.
     pub dns: String,
-    /// Whether it serves HTTPS.
+    /// The state of the node's HTTPS server.
     pub https: HttpsLoad,
-    /// Whether the node is ready for listeners (fronts bound, caught up, not stopping).
+    /// Whether the node is ready for listeners: its HTTP ports are bound, it has caught up, and it is not stopping.
     pub ready: bool,
-    /// Whether it takes no changes for want of room on its disk.
+    /// Whether the node refuses changes because its disk is full.
     pub disk_full: bool,
-    /// What keeps it from being what it should (what its machine denies it, a version that is too old), and what to do, in words;
-    /// empty for nothing.
+    /// A problem of the node itself and its fix, such as a resource limit or an outdated version; empty if there is
+    /// none.
     pub complaint: String,
-    /// What its clock showed when it said so, in milliseconds since 1970; 0: an older version, which does not tell.
+    /// The node's clock at the time of the report, in milliseconds since 1970. Earlier releases report 0.
     pub clock_ms: u64,
-    /// The nodes whose port for other nodes this one does not reach.
+    /// The peers whose peer port the node cannot reach.
     pub unreached: BTreeMap<NodeId, Unreached>,
-    /// Its link to each peer that has responded to it.
+    /// The node's link to each peer that has responded to it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub links: BTreeMap<NodeId, Link>,
-    /// For each node that it copies audio from, how far the slowest of those copies is behind. Absent below 500 ms.
+    /// For each upstream, the lag of the slowest copy from it. Lags below 500 ms are omitted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub replication_lag_ms: BTreeMap<NodeId, u32>,
-    /// What is wrong with mounts there (dead air, a file that cannot be made ready), a sentence each.
+    /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mount_problems: Vec<String>,
-    /// Whether its Icecast takes sources: proxying is off there.
+    /// Whether the node's Icecast accepts sources directly, because proxying is off.
     pub icecast_takes_sources: bool,
-    /// Whether it counts listeners of HLS; an earlier version does not.
+    /// Whether the node counts HLS listeners. Earlier releases do not.
     pub counts_hls: bool,
-    /// Why it lately refused what sources of these mounts sent.
+    /// Why the node recently refused the data from these mounts' sources.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<MountName, String>,
-    /// Why its last attempts to fetch these relayed mounts failed. Secrets are redacted.
+    /// Why the node's last attempts to fetch these relayed mounts failed. Secrets are redacted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub relay_failures: BTreeMap<MountName, String>,
-    /// The first few mounts for which it has no audio while it is isolated. See [`crate::isolation`].
+    /// The first few mounts for which the node has no audio while it is isolated. See [`crate::isolation`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub starved: Vec<MountName>,
     /// Whether the cluster's feature level is too low for claims without a majority. Not sent to other nodes.
@@ -147,7 +151,7 @@ pub struct Load {
     /// When this node last saw each mount change what it plays. Not sent to other nodes.
     #[serde(skip)]
     pub playing_changed_ms: ChangeTimes,
-    /// What it can do for transcoding mounts.
+    /// The node's transcoding capabilities.
     pub transcoder: TranscoderLoad,
     /// Each mount that this node holds a log of.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -167,15 +171,16 @@ pub struct MountLoad {
     pub seq: u64,
     /// Whether frames came in within the last two seconds.
     pub live: bool,
-    /// Listeners here.
+    /// The mount's listeners on this node.
     pub listeners: u32,
     /// Bit rate measured over the log, in bits a second.
     pub bitrate_bits_per_s: u64,
-    /// What the parser found: `mp3 44100 Hz stereo`, `ogg vorbis`, …
+    /// The detected format, such as `mp3 44100 Hz stereo` or `ogg vorbis`.
     pub codec: String,
-    /// The MIME type of what comes, which may be another than the source announced; empty: an earlier version.
+    /// The detected MIME type, which may differ from the one that the source announced. Earlier releases leave it
+    /// empty.
     pub content_type: String,
-    /// The title now, without its URL.
+    /// The current title, without its URL.
     pub title: Title,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
@@ -183,3 +188,5 @@ pub struct MountLoad {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
 }
+
+//~ Heard>LoadReport told>reachability heard>report

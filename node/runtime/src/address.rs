@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Where a socket on `listen` is reached from this machine.
+/// The address at which this machine can connect to a socket bound to `listen`. A wildcard address becomes loopback.
 #[must_use]
 pub fn reachable(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {

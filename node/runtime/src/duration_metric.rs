@@ -1,14 +1,14 @@
-//! Durations, for both who count them: in buckets for Prometheus, one by one for statsd.
+//! Records durations for both metric exporters: in buckets for Prometheus, and individually for statsd.
 
 use std::{sync::Mutex, time::Duration};
 
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
-/// Durations that are kept until statsd is sent them; of more it is told the share.
+/// The maximum number of durations that are buffered for statsd. Beyond that, statsd is sent a sample rate.
 const SAMPLES_MAX: usize = 256;
-const UNPOISONED: &str = "nothing panics while it holds the samples";
+const UNPOISONED: &str = "no code panics while holding the lock";
 
-/// How long something takes.
+/// A metric for the duration of an operation.
 #[derive(Debug)]
 pub struct Timer {
     /// The Prometheus histogram.
@@ -16,24 +16,24 @@ pub struct Timer {
     recent: Mutex<Samples>,
 }
 
-/// The durations since they were last taken.
+/// The durations recorded since the last [`Timer::take`].
 #[derive(Debug, Default)]
 pub struct Samples {
-    /// The first of them.
+    /// The first durations, up to the buffer's limit.
     pub kept: Vec<Duration>,
-    /// How many there were.
+    /// The total number of durations, including those that were not kept.
     pub count: u32,
 }
 
 impl Default for Timer {
-    /// From 4 ms to 18 hours.
+    /// The buckets range from 4 ms to 18 hours.
     fn default() -> Self {
         Self { histogram: Histogram::new(exponential_buckets(0.004, 4.0, 13)), recent: Mutex::default() }
     }
 }
 
 impl Timer {
-    /// Counts one.
+    /// Records a duration.
     pub fn observe(&self, duration: Duration) {
         self.histogram.observe(duration.as_secs_f64());
         let mut recent = self.recent.lock().expect(UNPOISONED);
@@ -43,7 +43,7 @@ impl Timer {
         }
     }
 
-    /// Those since the last call.
+    /// Returns and clears the durations recorded since the last call.
     pub fn take(&self) -> Samples {
         std::mem::take(&mut self.recent.lock().expect(UNPOISONED))
     }

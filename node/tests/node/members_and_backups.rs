@@ -125,7 +125,10 @@ async fn a_node_that_was_removed_while_it_was_off_is_told_when_it_comes_back() {
     })
     .await;
     let refused = all.keep(0).remove_node(RemoveNodeRequest { node: "n1".into() }).await.unwrap_err();
-    assert!(refused.message().contains("1 of the 2 voters left would answer, and 2 are needed"), "{refused}");
+    assert!(
+        refused.message().contains("1 of the 2 remaining voters would be reachable, and 2 are needed"),
+        "{refused}"
+    );
     all.keep(0).remove_node(RemoveNodeRequest { node: "n2".into() }).await.unwrap();
     let daemon = Daemon::open(all.configs[2].clone()).await.unwrap();
     daemon.start(Start::Found).await.unwrap();

@@ -1,4 +1,4 @@
-//! When history is to be forgotten, as etcd's `compactor` decides it: by age, or by number of revisions.
+//! Decides when to compact the store's history, as etcd's `compactor` does: by age or by number of revisions.
 
 use std::collections::VecDeque;
 
@@ -7,22 +7,22 @@ use autoradio_machine::Revision;
 /// How much history is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
-    /// All of it.
+    /// Never compact.
     Forever,
-    /// What is younger than this, in milliseconds.
+    /// Keep the revisions that are younger than a given age.
     Periodic {
-        /// The age.
+        /// The age, in milliseconds.
         keep_ms: u64,
     },
-    /// The newest revisions.
+    /// Keep a fixed number of the newest revisions.
     Revisions {
-        /// How many.
+        /// The number of revisions to keep.
         keep: Revision,
     },
 }
 
 impl Default for Retention {
-    /// A day: watchers that were away over a night still find what they missed, and months do not add up.
+    /// One day: a watcher that was disconnected overnight can still resume, and history does not pile up for months.
     fn default() -> Self {
         Self::Periodic { keep_ms: 24 * HOUR_MS }
     }
@@ -30,30 +30,30 @@ impl Default for Retention {
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// etcd's `revInterval`: how often revisions are counted.
+/// The interval of compaction by number of revisions (etcd's `revInterval`).
 const REVISIONS_EVERY_MS: u64 = 300_000;
 
-/// The age is known to a tenth of the retention (etcd's `retryDivisor`), of an hour at most.
+/// Revisions are sampled this many times per retention period, or per hour if that is shorter (etcd's `retryDivisor`).
 const STEPS: u64 = 10;
 
-/// Decides when history is forgotten. Every node follows the revisions, so that a new leader knows their ages; who
-/// leads compacts.
+/// Decides when to compact. Only the leader compacts, but every node samples revisions so that a new leader knows their
+/// ages.
 #[derive(Clone, Debug)]
 pub struct Compactor {
     retention: Retention,
-    /// Revisions as they were, with the time, oldest first; one for each step.
+    /// The time and the revision at each step, oldest first.
     seen: VecDeque<(u64, Revision)>,
     looked_ms: Option<u64>,
 }
 
 impl Compactor {
-    /// With nothing seen yet.
+    /// Creates a compactor without samples.
     #[must_use]
     pub fn new(retention: Retention) -> Self {
         Self { retention, seen: VecDeque::new(), looked_ms: None }
     }
 
-    /// How often [`Compactor::look`] is to be called, in milliseconds; `None` for never.
+    /// The interval at which to call [`Compactor::poll`], in milliseconds; `None` if history is kept forever.
     #[must_use]
     pub fn step_ms(&self) -> Option<u64> {
         match self.retention {
@@ -63,8 +63,8 @@ impl Compactor {
         }
     }
 
-    /// Takes in the revision of this moment (by a monotonic clock); the revision to compact to, where one is due and
-    /// not compacted yet.
+    /// Records the current revision, and returns the revision to compact to if it is above `compacted`. `now_ms` is
+    /// monotonic.
     pub fn look(&mut self, now_ms: u64, revision: Revision, compacted: Revision) -> Option<Revision> {
         let due = match self.retention {
             Retention::Forever => None,
@@ -76,13 +76,13 @@ impl Compactor {
 
     fn old_enough(&mut self, now_ms: u64, revision: Revision, keep_ms: u64) -> Option<Revision> {
         let step = self.step_ms().unwrap_or(1);
-        // A task that is called late, or more often, must not make the list longer than it need be.
+        // Keep at most one sample per step, however often the caller polls.
         if self.looked_ms.is_none_or(|at| now_ms.saturating_sub(at) >= step) {
             self.looked_ms = Some(now_ms);
             self.seen.push_back((now_ms, revision));
         }
         let horizon = now_ms.checked_sub(keep_ms)?;
-        // The newest that is old enough; what is older than that is of no use any more.
+        // Keep the newest sample that is old enough, and drop the ones before it.
         let mut found = None;
         while self.seen.front().is_some_and(|(at, _)| *at <= horizon) {
             found = self.seen.pop_front();
@@ -108,14 +108,14 @@ mod tests {
         assert_eq!(step, 6 * MINUTE_MS);
         let mut last = None;
         for minute in (0..180).step_by(6) {
-            // A revision a minute.
+            // One revision per minute.
             last = compactor.look(minute * MINUTE_MS, Revision::try_from(minute).unwrap() + 1, -1);
             if minute < 60 {
                 assert_eq!(last, None, "nothing is an hour old");
             }
         }
         assert_eq!(last, Some(174 - 60 + 1));
-        assert_eq!(compactor.look(174 * MINUTE_MS, 175, 115), None, "it is compacted already");
+        assert_eq!(compactor.look(174 * MINUTE_MS, 175, 115), None, "already compacted");
         assert!(compactor.seen.len() <= 12);
     }
 
@@ -142,7 +142,7 @@ mod tests {
                 revision += 1;
                 history.push((now, revision));
                 if let Some(due) = compactor.look(now, revision, -1) {
-                    let at = history.iter().find(|(_, r)| *r == due).expect("it was seen").0;
+                    let at = history.iter().find(|(_, r)| *r == due).expect("the revision was sampled").0;
                     prop_assert!(at + keep_ms <= now);
                 }
                 prop_assert!(compactor.seen.len() as u64 <= keep_ms / compactor.step_ms().unwrap() + 3);
@@ -150,3 +150,5 @@ mod tests {
         }
     }
 }
+
+//~ look>poll seen>samples looked_ms>sampled_at_ms old_enough>newest_expired REVISIONS_EVERY_MS>REVISION_INTERVAL_MS by_age_what_is_older_goes>periodic_retention_compacts_old_revisions by_number_all_but_the_newest_go>revision_retention_keeps_the_newest nothing_younger_than_the_retention_goes_and_the_list_is_bounded>recent_revisions_are_kept_and_samples_are_bounded

@@ -1,7 +1,7 @@
-//! Which nodes one DNS response names.
+//! Chooses the nodes that one DNS response lists.
 //!
-//! Resolvers rotate the addresses of a cached response and clients sort them, so their order cannot carry a weight. Instead a node is
-//! in a share of the responses that follows its free capacity.
+//! Resolvers rotate the addresses of a cached response and clients sort them, so the order cannot express a weight.
+//! Instead, each node appears in a share of the responses that is proportional to its free capacity.
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
@@ -11,7 +11,8 @@ use autoradio_placement::{
 
 use super::MAX_ADDRESSES;
 
-/// A node with this share of the largest weight is in as many responses as that node. So nodes of one size are all in every response.
+/// Weights are capped at this percentage of the largest weight, so that nodes of similar size all appear in every
+/// response.
 const EQUAL_FROM_PERCENT: u64 = 75;
 
 /// The nodes of one response.
@@ -42,3 +43,5 @@ pub(super) fn sample(mut nodes: Vec<Weighted>, dice: &mut Dice) -> Sample {
     let backup = if chosen.len() == 1 { draw(&mut nodes, dice) } else { None };
     Sample { chosen, backup }
 }
+
+//~ dice>rng EQUAL_FROM_PERCENT>WEIGHT_CAP_PERCENT

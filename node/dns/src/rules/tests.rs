@@ -66,7 +66,7 @@ fn the_apex_is_never_empty() {
         it.heard(id).age_ms = 60_000;
     }
     assert_eq!(ask(&it, "radio.test", qtype::A).answers.len(), 3);
-    // One family being out must not leave its listeners without an answer.
+    // Even if all nodes of one address family are down, that family still gets addresses.
     let mut it = Example::nodes(2);
     it.member(1).public.ips.remove(0);
     it.heard(2).age_ms = 60_000;
@@ -226,3 +226,5 @@ proptest::proptest! {
         }
     }
 }
+
+//~ ask>query ask_by>query_with_seed the_apex_gives_fit_nodes>apex_lists_eligible_nodes the_soa>soa_has_revision_as_serial what_is_refused>foreign_names_classes_and_transfers_are_refused an_empty_cluster_answers_all_the_same>empty_cluster_still_responds sections_are_never_without_sense>sections_match_the_response_code

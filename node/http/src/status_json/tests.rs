@@ -39,7 +39,7 @@ fn the_dead_do_not_count() {
     let found = status(&it.view);
     assert_eq!((found.cluster.listeners, found.mounts[0].listeners), (5, 5));
     assert_eq!((found.nodes[2].is_alive, found.cluster.health), (false, HealthWord::Degraded));
-    assert_eq!(found.nodes[2].state, "it was not heard for 5 s");
+    assert_eq!(found.nodes[2].state, "it has been unreachable for 5 s");
     it.heard(2).age_ms = 5_000;
     assert_eq!(status(&it.view).mounts[0].state, "held");
     assert_eq!(status(&it.view).mounts[1].state, "silent");

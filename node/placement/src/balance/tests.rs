@@ -28,7 +28,7 @@ fn a_node_whose_listeners_get_no_audio_comes_last() {
 
 #[test]
 fn a_node_of_a_tenth_of_the_size_gets_a_tenth_of_the_listeners() {
-    // By bandwidth, by listeners, by both, and beside a node without limits.
+    // Limited by bandwidth, by listeners, and by both. Node 1 is always unlimited.
     for limits in [[(100, 9_000), (10, 9_000)], [(1_000, 1_000), (1_000, 100)], [(100, 3_100), (10, 312)]] {
         let mut it = Example::nodes(3);
         for (id, limit) in (2..).zip(limits) {
@@ -68,7 +68,7 @@ fn the_emptier_node_gets_more() {
         (0..3000).for_each(|seed| count[best_nodes(&it.view, &policy, &name("/a"), 3, seed)[0] as usize - 1] += 1);
         count
     };
-    // In proportion 100 : 50 : 20 of 170.
+    // The expected ratio is 100 : 50 : 20.
     let found = firsts("listeners_score,weighted");
     assert!(
         (1600..1930).contains(&found[0]) && (750..1010).contains(&found[1]) && (270..440).contains(&found[2]),
@@ -76,7 +76,7 @@ fn the_emptier_node_gets_more() {
     );
     assert_eq!(firsts("listeners_score,best"), [3000, 0, 0]);
     assert!(firsts("listeners_score,random").iter().all(|n| (900..1100).contains(n)));
-    // The fullest is never the better one of two.
+    // The fullest node never wins a comparison of two.
     let least = firsts("listeners_score,least");
     assert!((1_850..2_150).contains(&least[0]) && least[2] == 0, "{least:?}");
     let shares: Vec<_> = explain(&it.view, &"listeners_score,best".parse().unwrap(), &name("/a"))
@@ -94,7 +94,7 @@ fn full_and_dead_nodes() {
     it.load(2).sent_bytes_per_s = 1_250_000;
     assert_eq!(best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 3, 0), [3]);
     it.member(3).public.ips.clear();
-    // Only the full one is left: better than nothing.
+    // Only the full node is left, which is better than none.
     assert_eq!(best_nodes(&it.view, &LbPolicy::default(), &name("/a"), 3, 0), [2]);
     assert!(best_nodes(&Example::nodes(0).view, &LbPolicy::default(), &name("/a"), 3, 0).is_empty());
 }
@@ -113,3 +113,5 @@ fn urls() {
     it.member(1).name.clear();
     assert_eq!(url(&mut it, "radio.test"), None);
 }
+
+//~ it>cluster urls>listen_url_prefers_name_then_ipv4 firsts>first_choice_counts

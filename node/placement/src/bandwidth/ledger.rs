@@ -8,16 +8,16 @@ use super::{listener_bytes_per_s, with_overhead};
 
 /// How long the fetches of a segment count after the first one. A segment is listed for 24 s, and new players start at an old one.
 const SEGMENT_COUNTS_FOR_MS: u64 = 30_000;
-/// Fetches of one segment that count for one client group. Equal players behind one address are one group, but so is a client that
-/// repeats a request, which must not fill the node.
+/// The maximum number of fetches of one segment that count for one client group. Identical players behind one address
+/// form one group, but so does a client that repeats a request, and that client must not fill the node.
 const FETCHES_PER_GROUP_MAX: u8 = 4;
-/// What an HLS player needs beside its segments: two connections with their headers, and a playlist, every six seconds.
+/// The overhead of an HLS player: two connections with their headers, and a playlist, every six seconds.
 const HLS_REQUEST_BYTES_PER_S: u64 = 500;
-/// Bursts may fill the link for this long. A crowd's bursts would fill it for many seconds, in which listeners run dry and
-/// redirects are lost.
+/// Initial bursts may saturate the link for this long. Without a limit, a surge of listeners would saturate it for many
+/// seconds, in which buffers run empty and redirects are lost.
 const BURSTS_BACKLOG_MAX_MS: u64 = 500;
 
-/// The bandwidth that a node needs. Every change shows in the sum at once.
+/// The bandwidth that a node needs. Every change updates the sum immediately.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     mounts: BTreeMap<MountName, Demand>,
@@ -38,22 +38,22 @@ struct Demand {
 #[derive(Clone, Debug, Default)]
 struct Fetches {
     first_ms: u64,
-    /// How many were counted for each client group.
+    /// The number of fetches counted for each client group.
     counted: BTreeMap<u64, u8>,
     bytes_per_s: u64,
 }
 
 impl Demand {
     fn bytes_per_s(&self) -> u64 {
-        // Each player fetches each segment once, from one node. So the most fetched segment shows this node's share of the players,
-        // however they move between nodes, and a cache counts as one.
+        // Each player fetches each segment once, from one node. So the most fetched segment gives this node's share of
+        // the players, even if they move between nodes. A cache counts as one player.
         let hls = self.segments.values().map(|fetches| fetches.bytes_per_s).max().unwrap_or(0);
         self.listeners.saturating_mul(self.listener_bytes_per_s).saturating_add(hls)
     }
 }
 
 impl Ledger {
-    /// The sum.
+    /// The total demand, in bytes per second.
     #[must_use]
     pub fn needed_bytes_per_s(&self) -> u64 {
         self.needed_bytes_per_s
@@ -75,7 +75,8 @@ impl Ledger {
         self.change(mount, |demand| demand.listeners = demand.listeners.saturating_sub(1));
     }
 
-    /// Counts a new listener's burst, if the bandwidth that nobody needs carries it soon. A burst that is alone always fits.
+    /// Counts a new listener's initial burst if the spare bandwidth can carry it soon, and returns whether it can. A
+    /// burst always fits if there is no backlog.
     pub fn try_add_burst(&mut self, bytes: u64, limit_bytes_per_s: u64, now_ms: u64) -> bool {
         let spare_bytes_per_s = limit_bytes_per_s.saturating_sub(self.needed_bytes_per_s);
         let carried_in = |ms: u64| spare_bytes_per_s.saturating_mul(ms) / 1_000;
@@ -89,7 +90,7 @@ impl Ledger {
         fits
     }
 
-    /// Counts a client group's fetch of an HLS segment that has `bytes_per_s` for each second that it plays.
+    /// Counts a client group's fetch of an HLS segment. `bytes_per_s` is the segment's size divided by its duration.
     pub fn add_fetch(&mut self, mount: &MountName, (segment, group): (u64, u64), bytes_per_s: u64, now_ms: u64) {
         self.change(mount, |demand| {
             let fetches =
@@ -104,8 +105,7 @@ impl Ledger {
         });
     }
 
-    /// Takes the mounts' current bit rates, and what the node needs beside these listeners. Forgets old segments.
-    /// Returns the new sum.
+    /// Updates the mounts' bit rates and the node's other demand, and drops old segments. Returns the new sum.
     pub fn refresh(&mut self, bits_per_s: impl Fn(&MountName) -> u64, other_bytes_per_s: u64, now_ms: u64) -> u64 {
         self.mounts.retain(|mount, demand| {
             let known = Some(bits_per_s(mount)).filter(|bits_per_s| *bits_per_s > 0);

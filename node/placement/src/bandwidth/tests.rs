@@ -1,7 +1,7 @@
 use super::*;
 use crate::example::{Example, name};
 
-/// One listener of 128 kbit/s.
+/// The bytes per second that one listener of 128 kbit/s needs.
 const ONE: u64 = 17_600;
 
 #[test]
@@ -71,3 +71,5 @@ fn room_depends_on_the_need_and_for_an_earlier_version_on_the_measured_rate() {
     assert!(!has_room(&member, &full, ONE));
     assert!(has_room(&member, &Load { bwlimit_is_guess: true, ..full }, ONE));
 }
+
+//~ bursts_get_only_the_bandwidth_that_nobody_needs>bursts_get_only_spare_bandwidth

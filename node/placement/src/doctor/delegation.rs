@@ -1,4 +1,4 @@
-//! Whether the zone above sends resolvers to this cluster.
+//! Checks that the parent zone delegates the domain to this cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,14 +13,14 @@ use crate::{
 
 const TOPIC: &str = "delegation";
 
-/// What the outside has of a domain. Names are in lower case, without the dot at the end.
+/// A domain as public DNS sees it. Names are in lower case, without the trailing dot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Delegation {
-    /// The zone above.
+    /// The parent zone.
     pub parent: String,
-    /// The name servers that it names for the domain, each with its glue.
+    /// The name servers that the parent zone lists for the domain, each with its glue addresses.
     pub servers: BTreeMap<String, BTreeSet<IpAddr>>,
-    /// The addresses that a resolver gives for the domain.
+    /// The addresses that a resolver returns for the domain.
     pub resolved: BTreeSet<IpAddr>,
 }
 
@@ -29,11 +29,11 @@ pub(super) fn judge(view: &ClusterView, found: Option<&Result<Delegation, String
     let found = match found {
         Some(Ok(found)) => found,
         Some(Err(why)) => {
-            let cure = "Check the domain's spelling, or ask another resolver: radioctl doctor --resolver ADDRESS.";
+            let cure = "Check the domain's spelling, or try another resolver: radioctl doctor --resolver ADDRESS.";
             return vec![Finding::problem(TOPIC, format!("{domain} cannot be looked up: {why}."), cure)];
         }
         None => {
-            let text = "The cluster has no domain: listeners know single nodes only.";
+            let text = "The cluster has no domain, so listeners must use the address of a single node.";
             return vec![Finding::note(TOPIC, text, "radioctl cluster set domain radio.example.org")];
         }
     };
@@ -41,10 +41,11 @@ pub(super) fn judge(view: &ClusterView, found: Option<&Result<Delegation, String
     let is_ours = |ip: &&IpAddr| view.catalog.members.values().any(|member| member.public.ips.contains(ip));
     let foreign = listed(found.resolved.iter().filter(|ip| !is_ours(ip)));
     if !foreign.is_empty() {
-        let cure = format!("Take {domain}'s own addresses out of {}, and wait for their TTL.", found.parent);
-        findings.push(Finding::problem(TOPIC, format!("{domain} resolves to {foreign}, which is no node."), cure));
+        let cure =
+            format!("Remove the address records of {domain} from {}, and wait for their TTL to expire.", found.parent);
+        findings.push(Finding::problem(TOPIC, format!("{domain} resolves to {foreign}, which no node has."), cure));
     } else if findings.is_empty() && found.resolved.is_empty() {
-        let cure = "Open port 53, UDP and TCP, to everybody; after a change, wait for the resolver's cache.";
+        let cure = "Open UDP and TCP port 53 to the internet. After a change, wait for the resolver's cache to expire.";
         findings.push(Finding::problem(TOPIC, format!("{domain} is delegated, but does not resolve."), cure));
     } else if findings.is_empty() {
         let (servers, resolved) = (listed(found.servers.keys()), listed(&found.resolved));
@@ -53,7 +54,7 @@ pub(super) fn judge(view: &ClusterView, found: Option<&Result<Delegation, String
     findings
 }
 
-/// NS records and glue that are missing or wrong.
+/// Finds missing or wrong NS and glue records.
 fn records(view: &ClusterView, Delegation { parent, servers, .. }: &Delegation) -> Vec<Finding> {
     let (domain, wanted) = (&view.settings.domain, nameservers(view));
     let mut findings = Vec::new();
@@ -62,26 +63,27 @@ fn records(view: &ClusterView, Delegation { parent, servers, .. }: &Delegation) 
         let lines = missing.iter().map(|host| format!("\n{domain}. 3600 IN NS {host}.{}", glue(view, host)));
         let cure = format!("Add to the zone {parent}:{}", lines.collect::<String>());
         let text = format!("{parent} does not delegate {domain} to {}.", listed(&missing));
-        // Two bear the death of one.
+        // Two delegated servers are enough to survive the loss of one.
         let finding = if wanted.len() - missing.len() >= 2 { Finding::note } else { Finding::problem };
         findings.push(finding(TOPIC, text, cure));
     }
     for (host, given) in servers {
         let own = addresses(view, host);
         if !wanted.contains(host) {
-            let text = format!("{parent} names {host}, which is none of the cluster's name servers.");
-            let cure = "Take that NS record out, or name it here too: radioctl cluster set nameservers NAME,NAME.";
+            let text = format!("{parent} delegates to {host}, which is not one of the cluster's name servers.");
+            let cure =
+                "Remove that NS record, or add the server to the cluster: radioctl cluster set nameservers NAME,NAME.";
             findings.push(Finding::problem(TOPIC, text, cure));
         } else if !own.is_empty() && (given.is_empty() || !given.is_subset(&own)) {
             let given = if given.is_empty() { "missing".to_owned() } else { listed(given) };
-            let cure = format!("Let the zone {parent} have only:{}", glue(view, host));
+            let cure = format!("Replace its glue records in the zone {parent} with:{}", glue(view, host));
             findings.push(Finding::problem(TOPIC, format!("The glue of {host} is {given}."), cure));
         }
     }
     findings
 }
 
-/// Those of a node's name; none for a name outside the domain, which needs no glue.
+/// The addresses of the node with this host name; empty for a name outside the domain, which needs no glue.
 fn addresses(view: &ClusterView, host: &str) -> BTreeSet<IpAddr> {
     let members = view.catalog.members.values();
     let named = members.filter(|member| node_host(member, &view.settings.domain).as_deref() == Some(host));
@@ -96,3 +98,5 @@ fn glue(view: &ClusterView, host: &str) -> String {
 fn listed(all: impl IntoIterator<Item = impl ToString>) -> String {
     all.into_iter().map(|one| one.to_string()).collect::<Vec<_>>().join(", ")
 }
+
+//~ judge>check cure>fix records>check_records listed>comma_separated

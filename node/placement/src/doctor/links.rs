@@ -1,4 +1,4 @@
-//! The links between nodes. Those that cannot carry their streams are among the cluster's health problems.
+//! Reports on the links between nodes. Overloaded links are reported with the cluster's health problems instead.
 
 use std::cmp::Reverse;
 
@@ -14,7 +14,7 @@ use crate::{
 
 const TOPIC: &str = "links";
 
-/// Peers that get a finding each; the others are counted.
+/// The maximum number of peers that get their own finding. The rest are only counted.
 const PEERS_MAX: usize = 8;
 
 pub(super) fn judge(view: &ClusterView) -> Vec<Finding> {
@@ -44,7 +44,7 @@ fn lossy_without_bbr(view: &ClusterView) -> Option<Finding> {
         view.loads.iter().filter(|(node, heard)| is_alive(view, **node) && heard.load.links.values().any(needs_bbr));
     let nodes: Vec<NodeId> = nodes.map(|(node, _)| *node).collect();
     (!nodes.is_empty()).then(|| {
-        let text = format!("Packets from {} are lost, and BBR is not allowed there.", node_labels(view, &nodes));
+        let text = format!("Links from {} lose packets, and BBR is not allowed there.", node_labels(view, &nodes));
         Finding::note(
             TOPIC,
             text,
@@ -69,6 +69,8 @@ mod tests {
         assert_eq!(texts.len(), PEERS_MAX + 2);
         assert_eq!(texts[0], "host1 to host40: round trip 0 ms, 0.0 % loss, replication lag 1.5 s.");
         assert_eq!(texts[1], "host1 to host30: round trip 150 ms, 1.2 % loss, replication lag 0.0 s.");
-        assert_eq!(texts[PEERS_MAX + 1], "Packets from host30 are lost, and BBR is not allowed there.");
+        assert_eq!(texts[PEERS_MAX + 1], "Links from host30 lose packets, and BBR is not allowed there.");
     }
 }
+
+//~ judge>check heard>report it>cluster

@@ -1,4 +1,4 @@
-//! Each node's machine: clock, open files, programs, certificates, disk.
+//! Checks each node's machine: clock, open files, programs, certificates and disk.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,15 @@ use crate::{
     label::{compare_names, node_label},
 };
 
-/// Clocks that NTP keeps are within milliseconds of each other: one that is this far off is not kept.
+/// NTP keeps clocks within milliseconds of each other, so a clock with a larger offset than this is not synchronized.
 const CLOCK_OFF_MAX_MS: u64 = 2_000;
-/// Room beyond what the store needs: for a week's snapshots and logs.
+/// The free space required beyond the store's minimum, for a week of snapshots and logs.
 const DISK_SPARE_BYTES: u64 = 512 << 20;
-/// A certificate is told of in the last fifth of its life, by when it should have been renewed, and at most a month ahead.
+/// Expiry is reported in the last fifth of a certificate's lifetime, when renewal is overdue, but at most this long in
+/// advance.
 const EXPIRY_NOTICE_S: i64 = 30 * DAY_S;
 const DAY_S: i64 = 86_400;
-/// The oldest versions that are tested: Debian 12's.
+/// The oldest tested versions, which are those of Debian 12.
 const ICECAST_MIN: [u32; 3] = [2, 4, 4];
 const LIQUIDSOAP_MIN: [u32; 3] = [2, 1, 0];
 
@@ -41,7 +42,7 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
     all.sort_by(|(a, one), (b, other)| {
         (one.topic, &one.text).cmp(&(other.topic, &other.text)).then_with(|| compare_names(a, b))
     });
-    // What is the same on several nodes is said once.
+    // Merge identical findings of several nodes.
     let together = |same: &[(String, Finding)]| {
         let names: Vec<&str> = same.iter().map(|(name, _)| name.as_str()).collect();
         let (_, finding) = same.first()?;
@@ -50,7 +51,7 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
     all.chunk_by(|(_, one), (_, other)| one == other).filter_map(together).collect()
 }
 
-/// How far a clock is ahead of this node's, and by how much that may be wrong, as NTP has it (RFC 5905 §8).
+/// The offset of a node's clock from this node's, and its error bound, computed as in NTP (RFC 5905 §8).
 fn offset_ms((sent, received): (u64, u64), found: &Examination) -> (i64, u64) {
     let there = found.clock_ms.0.wrapping_sub(sent).cast_signed();
     let back = found.clock_ms.1.wrapping_sub(received).cast_signed();
@@ -59,11 +60,11 @@ fn offset_ms((sent, received): (u64, u64), found: &Examination) -> (i64, u64) {
 
 fn clock(off_ms: i64, error_ms: u64) -> Finding {
     if off_ms.unsigned_abs() <= CLOCK_OFF_MAX_MS + error_ms {
-        return Finding::ok("clock", "in step with the others");
+        return Finding::ok("clock", "in sync with the other nodes");
     }
     let way = if off_ms > 0 { "ahead of" } else { "behind" };
-    let text = format!("{} s {way} the others", (off_ms.unsigned_abs() + 500) / 1_000);
-    Finding::problem("clock", text, "Let it be kept right: timedatectl set-ntp true.")
+    let text = format!("{} s {way} the other nodes", (off_ms.unsigned_abs() + 500) / 1_000);
+    Finding::problem("clock", text, "Enable time synchronization: timedatectl set-ntp true.")
 }
 
 fn files(found: &Examination) -> Finding {
@@ -83,13 +84,15 @@ fn disk(found: &Examination) -> Finding {
     if free >= needed.saturating_add(DISK_SPARE_BYTES) {
         return Finding::ok("disk", format!("{} MiB free", free >> 20));
     }
-    let text = format!("{} MiB free; below {} MiB changes are refused", free >> 20, needed >> 20);
-    Finding::problem("disk", text, "Make room below its --data-dir, or keep fewer --nightly-snapshots.")
+    let text = format!("{} MiB free; changes are refused below {} MiB", free >> 20, needed >> 20);
+    Finding::problem("disk", text, "Free up space in the node's --data-dir, or keep fewer --nightly-snapshots.")
 }
 
 fn icecast(found: &Examination) -> Finding {
     match &found.icecast {
-        None => Finding::note("icecast", "none, or turned off", "For port 8000 only: apt install icecast2."),
+        None => {
+            Finding::note("icecast", "not installed, or turned off", "Needed only for port 8000: apt install icecast2.")
+        }
         Some(Ok(said)) => version("icecast", said, ICECAST_MIN),
         Some(Err(why)) => Finding::problem("icecast", why, "apt reinstall icecast2, or correct --icecast."),
     }
@@ -97,19 +100,23 @@ fn icecast(found: &Examination) -> Finding {
 
 fn liquidsoap(view: &ClusterView, node: NodeId) -> Finding {
     match view.loads.get(&node).map_or("", |heard| &heard.load.transcoder.program) {
-        "" => Finding::note("liquidsoap", "none, or turned off", "For transcoding only: apt install liquidsoap."),
+        "" => Finding::note(
+            "liquidsoap",
+            "not installed, or turned off",
+            "Needed only for transcoding: apt install liquidsoap.",
+        ),
         said => version("liquidsoap", said, LIQUIDSOAP_MIN),
     }
 }
 
-/// Judges `Icecast 2.4.4`.
+/// Checks a version string such as `Icecast 2.4.4` against the oldest tested version.
 fn version(topic: &'static str, said: &str, least: [u32; 3]) -> Finding {
     let mut numbers = said.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
     if least.map(|_| numbers.next().unwrap_or(0)) >= least {
         return Finding::ok(topic, said);
     }
     let cure = format!("Upgrade it to {} or later.", least.map(|number| number.to_string()).join("."));
-    Finding::problem(topic, format!("{said} is older than what is tested"), cure)
+    Finding::problem(topic, format!("{said} is older than the oldest tested version"), cure)
 }
 
 fn certificate(Certificate { name, valid_s, renewal }: &Certificate, now_s: i64) -> Finding {
@@ -123,3 +130,5 @@ fn certificate(Certificate { name, valid_s, renewal }: &Certificate, now_s: i64)
         left_s => Finding::ok("certificates", format!("{name} is valid for {} days", left_s / DAY_S)),
     }
 }
+
+//~ judge>check cure>fix said>reported least>minimum way>direction heard>report together>merge answered>responses asked_ms>request_times_ms

@@ -1,4 +1,5 @@
-//! Public ports, as the other nodes find them. That for other nodes is watched all the time ([`crate::reach`]).
+//! Checks that other nodes can reach each node's public ports. The peer port is monitored continuously by
+//! [`crate::reach`].
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -15,15 +16,15 @@ use crate::{
 };
 
 const TOPIC: &str = "ports";
-/// Where resolvers ask, whatever a node listens on.
+/// Resolvers always query this port, whichever port a node listens on.
 const DNS_PORT: u16 = 53;
-/// Each node tries so many others, those after it by id: fifty that all try all would be ten thousand connections.
+/// Each node probes this many nodes that follow it in id order. A full mesh of 50 nodes would need 10,000 connections.
 const NEIGHBOURS: usize = 4;
 
-/// What a port is for.
+/// The service behind a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Service {
-    /// Sources and listeners.
+    /// HTTP or HTTPS, for sources and listeners.
     Front,
     /// The local Icecast.
     Icecast,
@@ -33,18 +34,18 @@ pub enum Service {
     DnsTcp,
 }
 
-/// A port to be tried.
+/// A port to probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Probe {
-    /// Whose.
+    /// The node that serves the port.
     pub node: NodeId,
-    /// What for.
+    /// The service behind the port.
     pub service: Service,
-    /// Where.
+    /// The address to connect to.
     pub address: SocketAddr,
 }
 
-/// The ports that this node is to try: those that its neighbours serve, in the address families that it has itself.
+/// The ports that this node must probe: those that its neighbours serve, in the address families that this node has.
 #[must_use]
 pub fn probes(view: &ClusterView) -> Vec<Probe> {
     let members = &view.catalog.members;
@@ -80,9 +81,10 @@ pub(super) fn judge(view: &ClusterView, nodes: &BTreeMap<NodeId, Examined>) -> V
     let mut findings: Vec<_> = failures.iter().filter_map(|(probe, failed)| closed(view, probe, failed)).collect();
     if failures.is_empty() {
         let cure = "Try from another machine: curl http://NODE/healthz; dig @NODE DOMAIN.";
-        findings.push(Finding::note(TOPIC, "There is no other node to try the ports from.", cure));
+        findings.push(Finding::note(TOPIC, "There is no other node to test the ports from.", cure));
     } else if findings.is_empty() {
-        findings.push(Finding::ok(TOPIC, format!("All {} public ports are reached by other nodes.", failures.len())));
+        findings
+            .push(Finding::ok(TOPIC, format!("All {} public ports are reachable from other nodes.", failures.len())));
     }
     findings
 }
@@ -92,9 +94,17 @@ fn closed(view: &ClusterView, probe: &Probe, failed: &[(NodeId, &String)]) -> Op
     let from = node_labels(view, &failed.iter().map(|(from, _)| *from).collect::<Vec<_>>());
     let (who, ip, port) = (node_label(view, probe.node), probe.address.ip(), probe.address.port());
     let protocol = if probe.service == Service::DnsUdp { "udp" } else { "tcp" };
-    let text = format!("Port {port}/{protocol} of {who} ({ip}) is not reached from {from}: {why}.");
+    let text = format!("Port {port}/{protocol} of {who} ({ip}) is not reachable from {from}: {why}.");
     Some(match probe.service {
-        Service::Icecast => Finding::note(TOPIC, text, "Open it if listeners are to use Icecast itself."),
-        _ => Finding::problem(TOPIC, text, format!("Open it in the firewall of {who}, or correct its --public-ip.")),
+        Service::Icecast => {
+            Finding::note(TOPIC, text, "Open the port if listeners should connect to Icecast directly.")
+        }
+        _ => Finding::problem(
+            TOPIC,
+            text,
+            format!("Open the port in the firewall of {who}, or correct the node's --public-ip."),
+        ),
     })
 }
+
+//~ judge>check cure>fix heard>report who>name closed>unreachable_port examined>result

@@ -1,4 +1,4 @@
-//! A cluster with which all is well, and one fault at a time.
+//! Starts from a healthy cluster and injects one fault at a time.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -11,7 +11,7 @@ fn ip(last: u8) -> IpAddr {
     [192, 0, 2, last].into()
 }
 
-/// The problems, with their cures, after host1's examination and the delegation were changed.
+/// The problems and their fixes after `fault` has changed host1's diagnostics or the delegation.
 fn problems(fault: impl FnOnce(&mut Examination, &mut Delegation)) -> Vec<String> {
     let mut view = Example::nodes(3).view;
     Arc::make_mut(&mut view.settings).domain = "radio.test".into();
@@ -53,7 +53,7 @@ fn each_fault_of_a_machine_is_one_problem() {
     finds("Upgrade it to 2.4.4", |it, _| it.icecast = Some(Ok("Icecast 2.3.3-kh11".into())));
     finds("expires in 2 days. Renew", |it, _| it.certificates[0].valid_s = Some((0, NOW_S + 200_000)));
     finds("has expired", |it, _| it.certificates[0].valid_s = Some((0, NOW_S)));
-    finds("80/tcp of host2 (192.0.2.2) is not reached from host1", |it, _| it.ports[0].1 = Some("refused".into()));
+    finds("80/tcp of host2 (192.0.2.2) is not reachable from host1", |it, _| it.ports[0].1 = Some("refused".into()));
 }
 
 #[test]
@@ -66,10 +66,10 @@ fn each_fault_of_the_delegation_is_one_problem() {
     });
     finds("glue of host2.radio.test is missing", |_, it| set(it, "host2.radio.test", &[]));
     finds("glue of host2.radio.test is 192.0.2.9", |_, it| set(it, "host2.radio.test", &[ip(9)]));
-    finds("names old.radio.test", |_, it| set(it, "old.radio.test", &[ip(9)]));
-    finds("192.0.2.9, which is no node", |_, it| it.resolved = [ip(9)].into());
+    finds("delegates to old.radio.test", |_, it| set(it, "old.radio.test", &[ip(9)]));
+    finds("192.0.2.9, which no node has", |_, it| it.resolved = [ip(9)].into());
     finds("does not resolve", |_, it| it.resolved.clear());
-    assert_eq!(problems(|_, it| drop(it.servers.pop_last())), [""; 0], "two of three will do");
+    assert_eq!(problems(|_, it| drop(it.servers.pop_last())), [""; 0], "two of three servers are enough");
 }
 
 #[test]
@@ -80,3 +80,5 @@ fn the_ports_that_a_node_serves_are_tried_where_they_can_be_reached() {
     let tried: Vec<_> = probes(&it.view).iter().map(|probe| probe.address.to_string()).collect();
     assert_eq!(tried, ["192.0.2.2:80", "192.0.2.2:443", "192.0.2.2:8000"]);
 }
+
+//~ well>healthy finds>assert_finds the_ports_that_a_node_serves_are_tried_where_they_can_be_reached>served_ports_are_probed_in_shared_address_families

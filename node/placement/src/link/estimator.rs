@@ -8,20 +8,22 @@ use super::Link;
 /// ever lengthen a sample.
 const WINDOW_SAMPLES: usize = 6;
 
-/// A published round trip changes when it is off by this much, and by a quarter, for [`CONFIRMING_SAMPLES`] in a row.
+/// A published round trip changes when it is off by both this much and 25 % for [`CONFIRMING_SAMPLES`] in a row.
 const MATERIAL_MS: u32 = 10;
 const CONFIRMING_SAMPLES: u32 = 5;
 
 /// A sample that is this much above the round trip was an outage. Retransmissions during an outage are not packet loss.
 const OUTAGE: Duration = Duration::from_secs(2);
-/// Sockets report their retransmissions up to a second late, so those of this many samples are ignored after an outage.
+/// Sockets report their retransmissions up to a second late, so packet counts are ignored for this many samples after
+/// an outage.
 const SAMPLES_AFTER_OUTAGE: u32 = 3;
 
 /// Loss is averaged over this many samples (five minutes), or over [`LOSS_PACKETS_MAX`] packets if those take less time.
 const LOSS_SAMPLES: f64 = 300.0;
 const LOSS_PACKETS_MAX: f64 = 10_000.0;
 
-/// A published loss changes when the count of lost packets is this many standard deviations from what it predicts.
+/// A published loss rate changes when the number of lost packets is this many standard deviations from the expected
+/// number.
 const MATERIAL_DEVIATIONS: f64 = 3.0;
 
 /// The state of the measurement of one link.

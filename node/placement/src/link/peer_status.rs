@@ -8,11 +8,12 @@ use crate::{ClusterView, fitness::is_alive};
 /// A node as this node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// The link between the two, with the loss of its worse direction. `None` for this node, and until it is measured.
+    /// The link between the two nodes, with the loss of its worse direction. `None` for this node, and until it is
+    /// measured.
     pub link: Option<Link>,
     /// How far the node's slowest copy of a mount is behind.
     pub replication_lag_ms: u32,
-    /// How many Raft log entries fewer than the most advanced node it had applied, by their last reports.
+    /// How many Raft log entries the node is behind the most advanced node, according to their last reports.
     pub log_lag_entries: u64,
 }
 
@@ -30,3 +31,5 @@ pub fn peer_status(view: &ClusterView, node: NodeId) -> Option<PeerStatus> {
         log_lag_entries: newest.saturating_sub(load.applied_index),
     })
 }
+
+//~ heard>report living>reachable

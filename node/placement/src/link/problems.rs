@@ -14,14 +14,15 @@ use crate::{
     reach::Closed,
 };
 
-/// Lag from which a link is overloaded. TCP's retransmissions explain less, and a player's buffer holds about this much.
+/// A link counts as overloaded from this lag. TCP retransmissions cause less, and a player's buffer holds about this
+/// much.
 const LAG_MAX_MS: u32 = 3_000;
-/// Loss from which it is named as the cause: at 0.2 % and 150 ms, CUBIC limits a connection to 2 Mbit/s.
+/// Packet loss is reported as the cause from this rate: at 0.2 % and 150 ms, CUBIC limits a connection to 2 Mbit/s.
 pub(crate) const LOSSY_PPM: u32 = 2_000;
-/// Links that get a line each. One overloaded node of fifty has a problem on every link.
+/// The maximum number of lines. One overloaded node of fifty would otherwise produce a line for every link.
 const LINES_MAX: usize = 5;
 
-/// How an administrator permits BBR.
+/// The command that allows BBR.
 pub(crate) const ALLOW_BBR: &str =
     "modprobe tcp_bbr && sysctl net.ipv4.tcp_allowed_congestion_control='reno cubic bbr'";
 
@@ -34,7 +35,7 @@ pub struct Problem {
     pub text: String,
 }
 
-/// What a node lacks of the audio that another should send it.
+/// The audio that a node is missing from one upstream.
 #[derive(Default)]
 struct Shortfall<'a> {
     lag_ms: u32,
@@ -105,7 +106,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
     let lossy = link.filter(|link| link.loss_ppm >= LOSSY_PPM);
     let lag_s = shortfall.lag_ms / 1_000;
     let symptom = match (lag_s, uncopied) {
-        // Nothing says yet that the link is at fault: every mount is like this for a moment when it starts.
+        // The link may be fine: every mount lacks copies for a moment when it starts.
         (0, Some(uncopied)) if lossy.is_none() => {
             return format!(
                 "{receiver} has {uncopied} from {sender}{measured}. A new copy takes seconds; if this lasts, check the \
@@ -129,7 +130,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
     format!("The link from {sender} to {receiver}{measured} cannot carry its streams: {symptom}. {advice}")
 }
 
-/// A third node from which `node` receives audio late, and so passes it on late to `receiver`.
+/// A third node from which `node` receives audio late, which explains why `node` passes it on late to `receiver`.
 fn lagging_upstream(view: &ClusterView, node: NodeId, receiver: NodeId) -> Option<NodeId> {
     let mut lags = view.loads.get(&node)?.load.replication_lag_ms.iter();
     lags.find(|(upstream, lag_ms)| **upstream != receiver && **lag_ms >= LAG_MAX_MS).map(|(upstream, _)| *upstream)
@@ -182,3 +183,5 @@ mod tests {
         assert!(texts[4].starts_with("45 more links"), "{texts:?}");
     }
 }
+
+//~ heard#0>report it>cluster

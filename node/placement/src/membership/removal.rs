@@ -1,4 +1,4 @@
-//! Whether a member may be removed without hurting: a working cluster must not lose its quorum by it.
+//! Rejects the removal of a member if the cluster would lose its quorum.
 
 use autoradio_machine::NodeId;
 
@@ -12,32 +12,32 @@ use crate::{
 /// Why a member may not be removed now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnsafeRemoval {
-    /// The only one that votes.
-    #[error("{name} is the only node that votes: with it the cluster would end")]
+    /// The member is the only voter.
+    #[error("{name} is the only node that votes: removing it would destroy the cluster")]
     Only {
-        /// Its name.
+        /// The member's name.
         name: String,
     },
-    /// Too few of those left would live.
+    /// Too few of the remaining voters are reachable.
     #[error(
-        "without {name}, {live} of the {voters} voters left would answer, and {quorum} are needed: changes would stop. \
-         First bring back, or remove, what is silent: {}", silent.join(", ")
+        "without {name}, only {live} of the {voters} remaining voters would be reachable, and {quorum} are needed to accept changes. \
+        First restore or remove the unreachable nodes: {}", silent.join(", ")
     )]
     Quorum {
-        /// Its name.
+        /// The member's name.
         name: String,
         /// How many voters would be left.
         voters: usize,
-        /// How many of these live.
+        /// How many of the remaining voters are reachable.
         live: usize,
-        /// How many are needed.
+        /// How many voters a majority needs.
         quorum: usize,
-        /// Names of those that do not.
+        /// The names of the unreachable voters.
         silent: Vec<String>,
     },
 }
 
-/// Refuses a removal after which those who are left would have no majority, by what this node hears.
+/// Checks that the remaining voters would have a majority, according to this node's view.
 ///
 /// # Errors
 /// [`UnsafeRemoval`], with the numbers.
@@ -83,16 +83,18 @@ mod tests {
     #[test]
     fn the_dead_may_always_go_and_the_living_only_where_the_rest_has_a_majority() {
         assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2, 3]), 2), Ok(()));
-        assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2]), 3), Ok(()), "it is dead");
-        assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2, 3]), 9), Ok(()), "it does not vote");
+        assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2]), 3), Ok(()), "the node is dead");
+        assert_eq!(check_removal(&view(&[1, 2, 3], &[1, 2, 3]), 9), Ok(()), "the node is not a voter");
         assert_eq!(check_removal(&view(&[1, 2], &[1, 2]), 2), Ok(()));
         let refused = check_removal(&view(&[1, 2, 3], &[1, 2]), 2).unwrap_err();
         assert_eq!(
             refused.to_string(),
-            "without host2, 1 of the 2 voters left would answer, and 2 are needed: changes would stop. First bring \
-             back, or remove, what is silent: host3"
+            "without host2, only 1 of the 2 remaining voters would be reachable, and 2 are needed to accept changes. First restore \
+            or remove the unreachable nodes: host3"
         );
         let last = check_removal(&view(&[1], &[1]), 1).unwrap_err();
         assert!(last.to_string().contains("only node that votes"), "{last}");
     }
 }
+
+//~ Only>LastVoter the_dead_may_always_go_and_the_living_only_where_the_rest_has_a_majority>removal_requires_a_majority_of_the_remaining_voters

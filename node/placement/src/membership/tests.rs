@@ -53,7 +53,8 @@ fn a_new_member_learns_then_votes() {
     assert_eq!(next_step(&members(&[1, 2]), &behind, &heard(&[1, 2])), None);
 }
 
-/// Three voters that could not lose one, for good, and nobody saw it.
+/// Regression test: an unfinished change left three voters permanently unable to survive a failure, without any
+/// warning.
 #[test]
 fn a_change_that_a_dead_leader_left_unfinished_is_finished_first() {
     let mut joint = raft(&[1, 2, 3, 4], &[]);
@@ -90,13 +91,13 @@ fn some_stay_learners() {
 #[test]
 fn removed_members_leave_without_costing_the_quorum() {
     assert_eq!(next_step(&members(&[1]), &raft(&[1], &[7, 8]), &heard(&[1])), Some(Step::RemoveLearners(vec![7, 8])));
-    // The dead one goes first.
+    // The dead voter is removed first.
     let step = next_step(&members(&[1]), &raft(&[1, 2, 3], &[]), &heard(&[1, 2]));
     assert_eq!(step, Some(Step::SetVoters(vec![1, 2])));
     assert_eq!(next_step(&members(&[1]), &raft(&[1, 2], &[]), &heard(&[1, 2])), Some(Step::SetVoters(vec![1])));
-    // 2 lives and 3, 4 are dead: taking 2 away would leave 1 of 3.
+    // Node 2 is alive and nodes 3 and 4 are dead, so removing node 2 would leave 1 of 3 voters.
     assert_eq!(next_step(&members(&[1, 3, 4]), &raft(&[1, 2, 3, 4], &[]), &heard(&[1, 2])), None);
-    // The leader itself goes last.
+    // The leader is removed last.
     let step = next_step(&members(&[3]), &raft(&[1, 2, 3], &[]), &heard(&[1, 2, 3]));
     assert_eq!(step, Some(Step::SetVoters(vec![1, 3])));
     assert_eq!(next_step(&members(&[]), &raft(&[1], &[]), &heard(&[1])), None);
@@ -107,18 +108,18 @@ fn a_voter_that_is_dead_for_long_is_replaced_by_a_learner_that_has_caught_up() {
     let all = members(&[1, 2, 3, 4]);
     let state = raft(&[1, 2, 3], &[4]);
     let silent = |age_ms| BTreeMap::from([(1, 0), (2, 0), (3, age_ms), (4, 0)]);
-    assert_eq!(next_step(&all, &state, &silent(DEAD_AFTER_MS - 1)), None, "it may only be starting anew");
+    assert_eq!(next_step(&all, &state, &silent(DEAD_AFTER_MS - 1)), None, "the node may only be restarting");
     let replaced = Some(Step::SetVoters(vec![1, 2, 4]));
     assert_eq!(next_step(&all, &state, &silent(DEAD_AFTER_MS)), replaced);
-    // Never heard: silent for as long as this leader listens.
+    // A node that has never reported counts as unreachable since this leader began to receive reports.
     let never = heard(&[1, 2, 4]);
     assert_eq!(next_step(&all, &state, &never), None);
     assert_eq!(next_step(&all, &RaftPicture { listened_ms: DEAD_AFTER_MS, ..state.clone() }, &never), replaced);
     let behind = RaftPicture { matched: [(4, 1)].into(), ..state.clone() };
-    assert_eq!(next_step(&all, &behind, &silent(DEAD_AFTER_MS)), None, "nobody can take its place");
+    assert_eq!(next_step(&all, &behind, &silent(DEAD_AFTER_MS)), None, "no learner has caught up");
     let by_hand = RaftPicture { autopilot: false, ..state };
     assert_ne!(next_step(&all, &by_hand, &silent(DEAD_AFTER_MS)), replaced);
-    // Back again, it learns.
+    // The node returns as a learner.
     assert_eq!(next_step(&all, &raft(&[1, 2, 4], &[]), &heard(&[1, 2, 3, 4])), learner(3));
     assert_eq!(next_step(&all, &raft(&[1, 2, 4], &[3]), &heard(&[1, 2, 3, 4])), None);
 }
@@ -126,13 +127,13 @@ fn a_voter_that_is_dead_for_long_is_replaced_by_a_learner_that_has_caught_up() {
 #[test]
 fn the_number_of_voters_is_kept_odd() {
     let five = [1, 2, 3, 4, 5];
-    // The fourth waits for the fifth, then both vote.
+    // The fourth node waits for the fifth, and then both are promoted.
     assert_eq!(next_step(&members(&five[..4]), &raft(&[1, 2, 3], &[4]), &heard(&five)), None);
     let step = next_step(&members(&five), &raft(&[1, 2, 3], &[4, 5]), &heard(&five));
     assert_eq!(step, Some(Step::SetVoters(vec![1, 2, 3, 4])));
     let step = next_step(&members(&five), &raft(&[1, 2, 3, 4], &[5]), &heard(&five));
     assert_eq!(step, Some(Step::SetVoters(five.to_vec())));
-    // One of four learns: a silent one first, never the leader.
+    // One of four voters is demoted: preferably an unreachable one, and never the leader.
     let four = members(&five[..4]);
     assert_eq!(next_step(&four, &raft(&five[..4], &[]), &heard(&five)), Some(Step::SetVoters(vec![1, 2, 3])));
     assert_eq!(next_step(&four, &raft(&five[..4], &[]), &heard(&[1, 3, 4])), Some(Step::SetVoters(vec![1, 3, 4])));
@@ -211,7 +212,7 @@ proptest! {
             if let Step::SetLearner { id, .. } = &step { prop_assert!(wanted.contains(id)); }
             carry_out(&mut state, step);
             steps += 1;
-            prop_assert!(steps < 60, "it goes round in circles: {:?}", state);
+            prop_assert!(steps < 60, "the steps do not converge: {:?}", state);
         }
         prop_assert!(state.learners.iter().all(|id| wanted.contains(id)));
         if wanted.contains(&1) && wanted.iter().chain(&voters).all(lives) {
@@ -222,3 +223,5 @@ proptest! {
         }
     }
 }
+
+//~ heard>reporting carry_out>apply_step silent>ages_with_node_3_at lives>is_alive by_hand>manual a_new_member_learns_then_votes>new_member_becomes_learner_then_voter members_that_only_were_announced_do_not_count>member_that_has_not_started_is_not_added a_learner_that_could_still_be_let_in_anew_under_its_id_does_not_vote>learner_that_could_rejoin_under_its_id_is_not_promoted some_stay_learners>permanent_and_surplus_learners_are_not_promoted what_can_be_lost>fault_tolerance_counts_reachable_voters it_converges_and_is_always_safe>reconciliation_converges_and_is_always_safe

@@ -55,7 +55,7 @@ fn each_state_has_a_kind_and_a_reason() {
             it.view.catalog.origins.clear();
             it.load(3).refused.insert(name("/a"), "it is text".into());
         },
-        // Frames of the previous source are not the new holder's.
+        // Frames of the previous source do not count for the new holder.
         |it| it.view.catalog.origins.get_mut(&name("/a")).unwrap().epoch = 8,
     ];
     let lines = states.map(|change| {

@@ -1,4 +1,4 @@
-//! Which ports are closed to whom, for people.
+//! Finds blocked peer ports, and describes them for operators.
 
 use autoradio_machine::NodeId;
 
@@ -9,35 +9,35 @@ use crate::{
     label::{node_label, node_labels},
 };
 
-/// A port is called closed after so long: what is started anew needs nobody's help.
+/// A port is reported as blocked only after this long, so that a restart raises no alarm.
 const SAID_AFTER_MS: u64 = 5_000;
 
-/// A living node's port that other nodes do not reach.
+/// The peer port of a running node that other nodes cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closed {
-    /// Whose port.
+    /// The node whose port is blocked.
     pub node: NodeId,
-    /// Who does not reach it.
+    /// The nodes that cannot reach the port.
     pub to: Vec<NodeId>,
-    /// Who does.
+    /// The nodes that can reach the port.
     pub open_to: Vec<NodeId>,
-    /// Since when, and why, for who has tried longest.
+    /// The failure that has lasted longest.
     pub unreached: Unreached,
 }
 
-/// Whether a node has run for long enough to have been found by the others, and to know whom it reaches.
+/// Whether a node has run long enough for its peers to find it, and to know which peers it can reach.
 fn is_settled(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_none_or(|heard| heard.load.uptime_s.saturating_mul(1_000) >= SAID_AFTER_MS)
 }
 
-/// Whether a node is known to live, however that is known: somebody reaches it, or it says something.
+/// Whether there is any evidence that a node is running: a peer reaches it, or it sends reports or responses.
 pub(crate) fn is_up(view: &ClusterView, node: NodeId) -> bool {
     let reaches = |id: NodeId| id != node && is_settled(view, id) && way(view, id, node) == Way::Open;
     let is_reached = || view.told.keys().any(|id| reaches(*id));
     is_alive(view, node) || told(view, node).is_some() || is_reached()
 }
 
-/// The ports of living members that some other node has not reached for a while.
+/// The ports of running members that some other node has been unable to reach for a while.
 #[must_use]
 pub fn closed(view: &ClusterView) -> Vec<Closed> {
     let is_member = |id: &NodeId| view.catalog.members.contains_key(id);
@@ -65,7 +65,7 @@ pub fn closed(view: &ClusterView) -> Vec<Closed> {
     view.catalog.members.keys().filter_map(look).collect()
 }
 
-/// What an administrator is told of it.
+/// Describes a blocked port and how to fix it.
 pub(crate) fn sentence(view: &ClusterView, closed: &Closed) -> String {
     let (who, port) = (node_label(view, closed.node), port(view, closed.node));
     let (they, Unreached { for_ms, why, said }) = (node_labels(view, &closed.to), &closed.unreached);
@@ -74,12 +74,12 @@ pub(crate) fn sentence(view: &ClusterView, closed: &Closed) -> String {
         let what = match why {
             Why::NoAnswer => "open it in the firewall".to_owned(),
             Why::Refused => {
-                format!("open it in the firewall, or let autoradio-node listen on it (--listen-peer-urls) on {who}")
+                format!("open it in the firewall, or make autoradio-node listen on it (--listen-peer-urls) on {who}")
             }
             Why::Other => said.clone(),
         };
         return format!(
-            "{who} can call the others, but nobody reaches its port {port}: {what} ({they} tried for {seconds} s)."
+            "{who} can connect to other nodes, but no node can reach its port {port}: {what} ({they} tried for {seconds} s)."
         );
     }
     let does = |nodes: &[NodeId]| if nodes.len() == 1 { "does" } else { "do" };
@@ -90,7 +90,7 @@ pub(crate) fn sentence(view: &ClusterView, closed: &Closed) -> String {
     };
     format!(
         "{they} {} not reach port {port} of {who} ({what}, for {seconds} s), though {} {}: open it there to all nodes, or \
-         mend the network between them.",
+        fix the network between them.",
         does(&closed.to),
         node_labels(view, &closed.open_to),
         does(&closed.open_to)
@@ -102,3 +102,5 @@ fn port(view: &ClusterView, node: NodeId) -> u16 {
     let port = url.and_then(|url| url.trim_end_matches('/').rsplit_once(':')?.1.parse().ok());
     port.unwrap_or(2380)
 }
+
+//~ Closed#0>BlockedPort closed#0>find_blocked SAID_AFTER_MS>REPORT_AFTER_MS sentence>describe_blocked look>check heard>report who>name they>peers what>detail

@@ -4,7 +4,7 @@ use crate::{
     health::{HealthWord, health},
 };
 
-/// Each of these pairs is a node, and another whose port it has not reached for 40 s. Everybody speaks.
+/// A cluster in which the first node of each pair has been unable to reach the second for 40 s. All reports are fresh.
 fn cut(nodes: u8, me: NodeId, pairs: &[(NodeId, NodeId)]) -> Example {
     let mut it = Example::nodes(nodes);
     it.view.me = me;
@@ -20,13 +20,13 @@ fn said(it: &Example) -> String {
     health(&it.view).problems.join("\n")
 }
 
-/// The whole kind: a firewall in front of one node, seen from each side.
+/// One node is behind a firewall, as seen from each of the three nodes.
 #[test]
 fn a_closed_port_is_named_by_every_node_with_what_to_do() {
     for me in 1..=3 {
         let mut it = cut(3, me, &[(1, 2), (3, 2)]);
         if me == 2 {
-            // Nobody's reports come here, and nobody is to be started for that.
+            // No reports arrive at this node, but it must not advise starting the other nodes.
             for other in [1, 3] {
                 it.heard(other).age_ms = 40_500;
                 it.view.told.get_mut(&other).unwrap().silent_ms = 40_500;
@@ -34,12 +34,12 @@ fn a_closed_port_is_named_by_every_node_with_what_to_do() {
         }
         assert_eq!(
             said(&it),
-            "host2 can call the others, but nobody reaches its port 2380: open it in the firewall (host1 and host3 tried \
+            "host2 can connect to other nodes, but no node can reach its port 2380: open it in the firewall (host1 and host3 tried \
              for 40 s).",
-            "as host{me} says it"
+            "as seen from host{me}"
         );
         let found = health(&it.view);
-        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0), "two of three take changes");
+        assert_eq!((found.word, found.survival.can_lose), (HealthWord::Degraded, 0), "only two of three voters count");
     }
 }
 
@@ -51,12 +51,12 @@ fn a_node_that_nobody_reaches_is_not_told_to_start_the_others() {
         it.heard(other).age_ms = 40_500;
     }
     insta::assert_snapshot!(said(&it), @r##"
-    No majority: 1 of 3 voters in reach, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority.
-    host2 can call the others, but nobody reaches its port 2380: open it in the firewall (host1 and host3 tried for 40 s).
+    No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks go on; configuration changes need a majority.
+    host2 can connect to other nodes, but no node can reach its port 2380: open it in the firewall (host1 and host3 tried for 40 s).
     "##);
 }
 
-/// It lives, and takes no changes: without another voter there would be no majority.
+/// The blocked node is running but cannot acknowledge writes, so removing another voter would cost the majority.
 #[test]
 fn who_is_not_reached_does_not_count_when_another_is_to_be_removed() {
     let it = cut(3, 1, &[(1, 2), (3, 2)]);
@@ -69,7 +69,7 @@ fn what_is_closed_to_some_is_told_from_what_is_closed_to_all() {
     assert_eq!(
         said(&cut(3, 2, &[(1, 3)])),
         "host1 does not reach port 2380 of host3 (no answer, for 40 s), though host2 does: open it there to all nodes, or \
-         mend the network between them."
+         fix the network between them."
     );
     let many = said(&cut(9, 1, &[(1, 9), (2, 9), (3, 9), (4, 9), (5, 9), (6, 9)]));
     assert!(many.starts_with("host1, host2, host3, host4 and 2 more do not reach port 2380 of host9"), "{many}");
@@ -82,8 +82,8 @@ fn what_is_closed_to_some_is_told_from_what_is_closed_to_all() {
         self::said(&refused)
     };
     insta::assert_snapshot!(why.map(&mut say).join("\n"), @r##"
-    host2 can call the others, but nobody reaches its port 2380: open it in the firewall, or let autoradio-node listen on it (--listen-peer-urls) on host2 (host1 tried for 7 s).
-    host2 can call the others, but nobody reaches its port 2380: its certificate is of another cluster (host1 tried for 7 s).
+    host2 can connect to other nodes, but no node can reach its port 2380: open it in the firewall, or make autoradio-node listen on it (--listen-peer-urls) on host2 (host1 tried for 7 s).
+    host2 can connect to other nodes, but no node can reach its port 2380: its certificate is of another cluster (host1 tried for 7 s).
     "##);
 }
 
@@ -94,9 +94,9 @@ fn the_dead_have_no_port_and_who_starts_anew_is_left_alone() {
     it.view.told.get_mut(&2).unwrap().age_ms = 40_500;
     assert_eq!(
         said(&it),
-        "host2 was not heard for 40 s. Start autoradio-node there, or remove it if it is gone for good."
+        "host2 has been unreachable for 40 s. Start autoradio-node there, or remove the node if it is gone for good."
     );
-    // Another node reaches it: it lives, and there is nothing to start.
+    // Another node reaches host2, so it is running and need not be started.
     it.view.told.get_mut(&3).unwrap().unreached = Arc::default();
     let only = said(&it);
     assert!(only.starts_with("host1 does not reach port 2380 of host2") && !only.contains("Start"), "{only}");
@@ -106,10 +106,11 @@ fn the_dead_have_no_port_and_who_starts_anew_is_left_alone() {
     assert_eq!(said(&anew), "");
 }
 
-/// Shorter than what is said.
+/// Just below the time after which a blocked port is reported.
 const SAID_BEFORE_MS: u64 = 4_999;
 
-/// Two of three were down; the second one's first second was full of firewalls: nobody reached it, and it, as it seemed, the third.
+/// Regression test: two of three nodes were down. For a second after one restarted, it was reported as blocked, and it
+/// seemed to reach the dead node.
 #[test]
 fn who_has_just_started_is_behind_no_firewall_and_knows_of_none() {
     for me in 1..=2 {
@@ -117,8 +118,8 @@ fn who_has_just_started_is_behind_no_firewall_and_knows_of_none() {
         it.view.told.remove(&3);
         it.heard(3).age_ms = 40_500;
         it.load(2).uptime_s = 1;
-        let silent = "host3 was not heard for 40 s. Start autoradio-node there, or remove it if it is gone for good.";
-        assert_eq!(said(&it), silent, "as host{me} says it");
+        let silent = "host3 has been unreachable for 40 s. Start autoradio-node there, or remove the node if it is gone for good.";
+        assert_eq!(said(&it), silent, "as seen from host{me}");
     }
 }
 
@@ -126,13 +127,14 @@ fn better(it: &Example) -> Option<NodeId> {
     better_leader(&it.view, &[(2, 7), (3, 9), (4, 8), (5, 8)].into())
 }
 
-/// One closed port took the station off the air: the node behind it led on, and nobody could change anything.
+/// Regression test: a leader behind a blocked port stayed leader, so no node could write and the station went off the
+/// air.
 #[test]
 fn a_leader_that_is_not_reached_hands_on_to_whom_a_majority_reaches() {
     assert_eq!(better(&cut(3, 1, &[])), None);
-    assert_eq!(successor(&cut(3, 1, &[]).view, &BTreeMap::new()), Some(3), "who could where this one is to go");
+    assert_eq!(successor(&cut(3, 1, &[]).view, &BTreeMap::new()), Some(3), "a healthy leader has a successor too");
     assert_eq!(better(&cut(3, 1, &[(2, 1)])), None, "a majority still reaches it");
-    assert_eq!(better(&cut(3, 1, &[(2, 1), (3, 1)])), Some(3), "with most of the log");
+    assert_eq!(better(&cut(3, 1, &[(2, 1), (3, 1)])), Some(3), "node 3 has the longest log");
     let mut full = cut(3, 1, &[(2, 1), (3, 1)]);
     full.load(3).disk_full = true;
     assert_eq!(better(&full), Some(2));
@@ -148,7 +150,7 @@ fn a_leader_needs_not_be_told_that_nobody_calls_it() {
         it.view.told.get_mut(&3).unwrap().silent_ms = silent_ms;
         assert_eq!(better(&it), expected, "{silent_ms}");
     }
-    // They are late with everything: a busy machine, or a cut, which elections are for.
+    // Responses are late too. That means a busy machine or a partition, which an election handles.
     it.view.told.get_mut(&2).unwrap().age_ms = HEARD_LIMIT_MS;
     it.view.told.get_mut(&3).unwrap().age_ms = HEARD_LIMIT_MS;
     assert_eq!(better(&it), None);
@@ -158,11 +160,11 @@ fn a_leader_needs_not_be_told_that_nobody_calls_it() {
 fn a_successor_that_is_no_better_is_none() {
     let everybody = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
     assert_eq!(better(&cut(3, 1, &everybody)), None);
-    // Of two, one that cannot call the other commits nothing.
+    // With two voters, a leader that cannot connect to the other commits nothing.
     assert_eq!(better(&cut(2, 1, &[(2, 1)])), None);
-    // Host3 is reached by nobody either.
+    // No node reaches host3 either.
     assert_eq!(better(&cut(3, 1, &[(2, 1), (3, 1), (1, 3), (2, 3)])), None);
-    // Whoever takes over does not give it back.
+    // The new leader does not transfer leadership back.
     for me in [2, 3] {
         assert_eq!(better(&cut(3, me, &[(2, 1), (3, 1)])), None);
     }
@@ -184,3 +186,5 @@ fn versions_understand_each_other() {
     let read: Unreached = serde_json::from_str(later).unwrap();
     assert_eq!(read, Unreached { for_ms: 5, why: Why::Other, said: String::new() });
 }
+
+//~ said#0>problem_text cut>partitioned anew>restarted say>describe silent>expected everybody>all_links SAID_BEFORE_MS>BELOW_THRESHOLD_MS it>cluster who_is_not_reached_does_not_count_when_another_is_to_be_removed>blocked_voter_does_not_count_in_the_removal_check what_is_closed_to_some_is_told_from_what_is_closed_to_all>partly_and_fully_blocked_ports_are_described_differently the_dead_have_no_port_and_who_starts_anew_is_left_alone>dead_and_restarting_nodes_are_not_reported_as_blocked who_has_just_started_is_behind_no_firewall_and_knows_of_none>just_started_node_causes_no_blocked_port_report a_leader_that_is_not_reached_hands_on_to_whom_a_majority_reaches>blocked_leader_transfers_to_a_reachable_voter a_leader_needs_not_be_told_that_nobody_calls_it>leader_detects_missing_requests_by_itself a_successor_that_is_no_better_is_none>no_transfer_without_a_better_successor versions_understand_each_other>unknown_fields_and_kinds_are_tolerated

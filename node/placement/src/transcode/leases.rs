@@ -26,8 +26,9 @@ pub fn lease(catalog: &Catalog, me: NodeId, mount: &MountName, settings: &Transc
     }
 }
 
-/// The revision under which node `me` reports provisional leases of a vacancy. It is higher than that of each lease it replaces,
-/// which may be a provisional one too. `None` if another node has taken one of the mounts since the vacancy was found.
+/// The revision at which node `me` reports provisional leases for a vacancy. It is higher than the revision of each
+/// replaced lease, which may itself be provisional. `None` if another node has taken one of the mounts since the
+/// vacancy was found.
 #[must_use]
 pub fn provisional_revision(catalog: &Catalog, me: NodeId, vacancy: &Vacancy) -> Option<Revision> {
     vacancy.expected.iter().try_fold(catalog.revision, |highest, (name, expected)| {
@@ -75,7 +76,7 @@ mod tests {
             provisional_revision(&catalog, 1, &Vacancy { job, expected: [(name("/a"), expected)].into() })
         };
         assert_eq!(revision(0, None), Some(20));
-        assert_eq!(revision(5, Some((1, 5))), Some(20), "its own, from before a restart");
+        assert_eq!(revision(5, Some((1, 5))), Some(20), "this node's lease from before a restart");
         assert_eq!(revision(5, Some((2, 5))), Some(20), "a dead node's stored lease");
         assert_eq!(revision(20, Some((2, 20))), Some(21), "a dead node's provisional lease");
         assert_eq!((revision(0, Some((2, 20))), revision(5, Some((3, 20)))), (None, None));

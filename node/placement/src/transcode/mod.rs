@@ -1,4 +1,4 @@
-//! Transcoding mounts: what liquidsoap is told, and which node runs it.
+//! Decides which node runs liquidsoap for each transcoding mount.
 
 mod leases;
 mod placement;
@@ -13,22 +13,22 @@ use std::collections::BTreeSet;
 use autoradio_machine::Codec;
 use serde::{Deserialize, Serialize};
 
-/// What a node says of its transcoders.
+/// The transcoding part of a node's load report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TranscoderLoad {
-    /// The program: `Liquidsoap 2.1.3`; empty where there is none.
+    /// The program and its version, such as `Liquidsoap 2.1.3`; empty if the node has none.
     pub program: String,
-    /// The names of the codecs that it was seen to encode. A later version may know others.
+    /// The names of the codecs that the program was found to encode. A later release may report others.
     pub codecs: BTreeSet<String>,
-    /// How much of its processors is free, in per cent.
+    /// The node's idle CPU, in percent.
     pub idle_percent: u8,
     /// Why liquidsoap failed. Only nodes of earlier releases set it; later ones report it among their mount problems.
     pub problem: String,
 }
 
 impl TranscoderLoad {
-    /// Whether it encodes this.
+    /// Whether the node can encode this codec.
     #[must_use]
     pub fn has(&self, codec: Codec) -> bool {
         self.codecs.contains(codec.name())

@@ -1,4 +1,4 @@
-//! Which transcoding mounts nobody makes, and which node takes them on.
+//! Finds the transcoding mounts that no node produces, and decides which node takes them.
 
 use std::{
     cmp::Reverse,
@@ -19,40 +19,42 @@ use crate::{
     task_assignment::turn,
 };
 
-/// One process makes so many mounts of its source at most: its script and one transaction hold them.
+/// The maximum number of outputs of one process. They must fit in one script and one transaction.
 const OUTPUTS_MAX: usize = 16;
-/// Nodes whose free processor time is within such a share of one another are alike, and mounts are spread over them.
+/// Idle CPU is compared in steps of this size, so that mounts are spread over nodes with similar load.
 const ALIKE_PERCENT: u8 = 20;
-/// The second node waits so much longer than the first, the third twice as much: one claim is enough.
+/// Each node in the ranking waits this much longer than the one before it, so that only one node claims a job.
 const APART: Duration = Duration::from_millis(300);
-/// A running process takes no new outputs. Mounts that are created within this time share the next one.
+/// Mounts that are created within this time share one process, because a running process cannot add outputs.
 const GATHER: Duration = Duration::from_millis(1_500);
-/// How long a node that makes other mounts of a source is given to take on what is new.
+/// The head start of a node that already transcodes the same source.
 const LEFT_TO_MAKERS: Duration = Duration::from_secs(3);
-/// A chain of mounts that are made of each other is followed so far.
+/// The maximum length of a chain of mounts that are transcoded from each other.
 const CHAIN_MAX: usize = 8;
 
-/// What one process makes: mounts of one source, which it decodes once.
+/// The work of one process: it decodes one source, and encodes several mounts from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
-    /// What is decoded.
+    /// The input mount.
     pub source: MountName,
-    /// What becomes of it.
+    /// The output mounts and their settings.
     pub outputs: BTreeMap<MountName, Transcode>,
 }
 
-/// Mounts of one source that nobody makes.
+/// Transcoding mounts of one source that no node produces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vacancy {
-    /// What is to be made.
+    /// The job that would produce the mounts.
     pub job: Job,
     /// The revisions of the leases in force, stored or provisional; 0 for a mount that has none.
     pub expected: BTreeMap<MountName, Revision>,
 }
 
-/// The mounts that are to be made and are not, by their sources. Only of sources that are on air, or were a moment ago: an encoder
-/// that lost its node is back in seconds, and finds its transcoder ready. `is_vacant` is given a mount and the holder of its lease.
-/// A mount that `is_isolated` shares no job.
+/// The transcoding mounts that need a node, grouped by source.
+///
+/// Only sources that are on air, or were a moment ago, count: an encoder that lost its node reconnects within seconds,
+/// and should find its transcoder ready. `is_vacant` receives a mount and the holder of its lease. A mount that
+/// `is_isolated` gets its own job.
 #[must_use]
 pub fn vacancies(
     view: &ClusterView,
@@ -69,7 +71,7 @@ pub fn vacancies(
         let is_there = |made: &&Transcode| catalog.origins.contains_key(&made.source) || is_live(&made.source);
         let Some(made) = mount.transcode.as_ref().filter(is_there) else { continue };
         let claim = catalog.transcoders.get(name);
-        // What this node has not is for others: it must not keep it from making the rest.
+        // Leave unsupported codecs to other nodes, so that they do not keep this node from producing the rest.
         let is_mine = claim.is_some_and(|claim| claim.node == view.me);
         if !is_mine && !view.loads.get(&view.me).is_some_and(|heard| heard.load.transcoder.has(made.codec)) {
             continue;
@@ -90,19 +92,20 @@ pub fn vacancies(
     found.into_values().collect()
 }
 
-/// Whether a transcoder takes a mount over from another's: its node has the lease for it, and need not ask the one before.
+/// Decides a takeover between two transcoders. The node that has the lease wins without querying the previous holder.
 #[must_use]
 pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let are_both = [present.origin.priority, newcomer.priority] == [TRANSCODER_PRIORITY; 2];
     let has_lease = catalog.transcoders.get(mount).is_some_and(|claim| claim.node == newcomer.node);
     let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
-    let why = || "another node makes it now".to_owned();
+    let why = || "another node has the transcoding lease".to_owned();
     (are_both && has_lease && present.origin.node != newcomer.node)
         .then(|| Decision::TakeOver { expected_mod_revision, why: why() })
 }
 
-/// Whether a node that has claimed some makes them no more, by how long ago it was heard (`None`: never) and what it says when it is
-/// asked. A node that has just started, or woken, has heard nobody for long: that is no sign that all others are dead.
+/// Whether a lease holder is dead, given the age of its last report (`None` if it has never reported) and its response
+/// to a query. A missing report alone proves nothing: a node that has just started or resumed has no recent reports
+/// from any peer.
 #[must_use]
 pub fn is_gone(heard_age_ms: Option<u64>, answer: HolderAnswer) -> bool {
     match answer {
@@ -112,13 +115,13 @@ pub fn is_gone(heard_age_ms: Option<u64>, answer: HolderAnswer) -> bool {
     }
 }
 
-/// Whether a node that says this of itself can make all of it.
+/// Whether a node with this report can encode every output of the job.
 fn can_make(load: &TranscoderLoad, job: &Job) -> bool {
     job.outputs.values().all(|made| load.has(made.codec))
 }
 
-/// How long a job is left to others before this node takes it on; `None` where it cannot make it. A node that makes other mounts of
-/// the same source comes first, since it has it decoded; then those that are in service, and have processor time to spare.
+/// How long this node waits before it takes a job; `None` if it cannot run the job. A node that already transcodes the
+/// same source goes first, because it has decoded it. Next come nodes that are in service and have idle CPU.
 #[must_use]
 pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;
@@ -130,7 +133,7 @@ pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     }
     let claims = || view.catalog.transcoders.iter().map(|(name, claim)| (name, claim.node));
     if claims().any(|(name, node)| node == view.me && job.outputs.contains_key(name)) {
-        // Nobody else takes on what is claimed by a node that lives.
+        // No other node takes a mount whose lease holder is alive.
         return Some(Duration::ZERO);
     }
     let is_made_of_it = |name: &MountName| {
@@ -153,33 +156,33 @@ pub fn wait(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     Some(if makers.is_empty() { turn } else { gather + LEFT_TO_MAKERS + turn })
 }
 
-/// Refuses a mount that could never be heard: made of one that is not there, or of itself by way of others.
+/// Validates a transcoding mount: its source must exist, and the chain of sources must not lead back to the mount.
 ///
 /// # Errors
-/// What is wrong, and what would be right.
+/// A message that names the problem and its fix.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
     let mut made = mount.transcode.clone();
     for _ in 0..CHAIN_MAX {
         let Some(Transcode { source, .. }) = made else { return Ok(()) };
         if source == *name {
-            return Err(format!("{name} would be made of itself; give --source another mount"));
+            return Err(format!("{name} would be transcoded from itself; pass another mount to --source"));
         }
         let Some(source_mount) = catalog.mounts.get(&source) else {
-            return Err(format!("there is no mount {source} to make {name} of; create it first"));
+            return Err(format!("there is no mount {source} to transcode {name} from; create it first"));
         };
         if source_mount.relay.as_ref().is_some_and(|relay| relay.on_demand) {
             return Err(format!(
-                "{source} is fetched only while somebody listens: what is made of it could not be heard"
+                "{source} is an on-demand relay, which cannot be transcoded: it runs only while it has listeners"
             ));
         }
         let falls_back = |fallback: &Fallback| matches!(fallback, Fallback::Mount(other) if other == name);
         if source_mount.fallback.iter().any(falls_back) {
-            return Err(format!("{name} is a fallback of {source}: it would hear itself"));
+            return Err(format!("{name} is a fallback of {source}, so it would transcode its own output"));
         }
         made = source_mount.transcode.clone();
     }
     Err(format!(
-        "{name} would be made of another over more than {CHAIN_MAX} others; take the first of them as its source"
+        "{name} would be transcoded through more than {CHAIN_MAX} other mounts; use the first mount of the chain as its source"
     ))
 }
 
@@ -194,7 +197,7 @@ mod tests {
         Transcode::new(name(source), codec)
     }
 
-    /// Three nodes with liquidsoap, `/live` on air, and two mounts made of it.
+    /// Three nodes with liquidsoap, `/live` on air, and two mounts that are transcoded from it.
     fn example() -> Example {
         let mut it = Example::nodes(3);
         it.on_air("/live", 1, 7, 10, &[1]);
@@ -224,15 +227,15 @@ mod tests {
         it.mount("/silent");
         it.mount("/c").transcode = Some(made_of("/silent", Codec::Mp3));
         let found = vacant(&it, 9);
-        assert_eq!(found.len(), 1, "nobody sends /silent");
+        assert_eq!(found.len(), 1, "/silent has no source");
         let claim = it.view.catalog.origins.remove(&name("/live")).unwrap();
-        assert_eq!(vacant(&it, 9).len(), 1, "it was on air a moment ago");
+        assert_eq!(vacant(&it, 9).len(), 1, "/live was on air a moment ago");
         it.view.catalog.origins.insert(name("/live"), claim);
         assert_eq!((found[0].job.source.as_str(), found[0].expected.len()), ("/live", 2));
         it.view.catalog.transcoders.insert(name("/a"), Transcoding { node: 2, revision: 50 });
         let left = |gone| vacant(&it, gone).remove(0).expected;
         assert_eq!(left(9), [(name("/b"), 0)].into());
-        assert_eq!(left(2), [(name("/a"), 50), (name("/b"), 0)].into(), "its node is dead");
+        assert_eq!(left(2), [(name("/a"), 50), (name("/b"), 0)].into(), "the lease holder is dead");
     }
 
     #[test]
@@ -267,11 +270,11 @@ mod tests {
         let found = waits(&it, 9);
         assert_eq!(found[1], Some(1_500));
         assert!(found[0].min(found[2]) >= Some(4_500), "{found:?}");
-        // What a dead node made is not waited for.
+        // The mounts of a dead node are taken over without delay.
         it.view.catalog.transcoders.insert(name("/b"), Transcoding { node: 3, revision: 60 });
         it.heard(3).age_ms = 60_000;
         assert_eq!(waits(&it, 3)[1..], [Some(0), None]);
-        // Its own, from before a restart.
+        // So are the node's own mounts from before a restart.
         assert_eq!(waits(&it, 2)[1], Some(0));
     }
 
@@ -285,13 +288,14 @@ mod tests {
         let over = |it: &Example, present: &Claim, newcomer: &Origin| {
             by_lease(&it.view.catalog, &name("/a"), present, newcomer).is_some()
         };
-        assert!(!over(&it, &of_transcoder, &transcoder(3)), "it has no lease");
+        assert!(!over(&it, &of_transcoder, &transcoder(3)), "node 3 has no lease");
         it.view.catalog.transcoders.insert(name("/a"), Transcoding { node: 3, revision: 50 });
         assert!(over(&it, &of_transcoder, &transcoder(3)));
         assert!(!over(&it, &of_transcoder, &transcoder(1)) && !over(&it, &claim, &transcoder(3)));
     }
 
-    /// A node that came back took the mounts of all others, since it had not heard them yet.
+    /// Regression test: a restarted node took the mounts of all other nodes, because it had not received their reports
+    /// yet.
     #[test]
     fn who_is_not_heard_is_asked_before_it_is_taken_for_dead() {
         let answered = HolderAnswer::Answered { has_source: false, source_idle_ms: 0, epoch: 0 };
@@ -317,10 +321,12 @@ mod tests {
             check(&it.view.catalog, &name(path), &mount)
         };
         assert_eq!((check(&it, "/new", "/live"), check(&it, "/new", "/a")), (Ok(()), Ok(())));
-        assert!(check(&it, "/live", "/a").unwrap_err().contains("of itself"));
+        assert!(check(&it, "/live", "/a").unwrap_err().contains("from itself"));
         assert!(check(&it, "/new", "/gone").unwrap_err().contains("create it first"));
         (0..10)
             .for_each(|n| it.mount(&format!("/m{n}")).transcode = Some(made_of(&format!("/m{}", n + 1), Codec::Mp3)));
         assert!(check(&it, "/new", "/m0").is_err());
     }
 }
+
+//~ ALIKE_PERCENT>IDLE_STEP_PERCENT APART>STAGGER GATHER>BATCH_WINDOW gather>batch_window LEFT_TO_MAKERS>HEAD_START makers>transcoding_nodes made>transcode can_make>can_encode can>is_capable is_made_of_it>has_same_source is_there>has_input heard_age_ms>report_age_ms heard#0>report heard#2>report heard#4>report heard#6>report wait>claim_delay made_of>transcoded_from silent>no_response mounts_of_one_source_are_one_job_until_somebody_has_them>unleased_mounts_of_one_source_form_one_job each_node_that_can_has_a_turn_of_its_own_and_who_has_time_the_first>capable_nodes_take_turns_and_the_idlest_goes_first who_makes_others_of_the_source_comes_first_and_gathers_what_is_new>node_with_the_same_source_goes_first_and_batches_new_mounts who_is_not_heard_is_asked_before_it_is_taken_for_dead>node_without_reports_is_queried_before_it_counts_as_dead nothing_is_made_of_itself>transcoding_cycles_are_rejected

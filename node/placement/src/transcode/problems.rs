@@ -1,4 +1,4 @@
-//! Why a transcoding mount is not heard, and what to do.
+//! Explains why a transcoding mount has no audio, and how to fix it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,8 @@ use autoradio_machine::{Codec, MountName, NodeId};
 
 use crate::{ClusterView, fitness::is_alive, label::node_label};
 
-/// One sentence for each codec that no node encodes though it is wanted, and for each node that says what went wrong.
+/// One sentence for each required codec that no node can encode, and one for each node that reports a transcoder
+/// failure.
 #[must_use]
 pub fn problems(view: &ClusterView) -> Vec<String> {
     let living = || view.loads.iter().filter(|(node, _)| is_alive(view, **node));
@@ -22,10 +23,12 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
         let first = mounts.first().map(ToString::to_string).unwrap_or_default();
         let found: BTreeSet<&str> = living().map(|(_, heard)| heard.load.transcoder.program.as_str()).collect();
         let advice = match found.iter().any(|program| !program.is_empty()) {
-            true => format!("the liquidsoap that is there has no encoder for it{}", ffmpeg(codec)),
-            false => "install liquidsoap on a node (apt install liquidsoap), which is found within a minute".to_owned(),
+            true => format!("the installed liquidsoap lacks this encoder{}", ffmpeg(codec)),
+            false => {
+                "install liquidsoap on a node (apt install liquidsoap); the node detects it within a minute".to_owned()
+            }
         };
-        format!("{first}{more} cannot be made: no node encodes {codec}; {advice}.")
+        format!("{first}{more} cannot be transcoded: no node encodes {codec}; {advice}.")
     };
     let mut found: Vec<String> = without.into_iter().map(nobody).collect();
     let complains = |(node, text): (NodeId, &str)| format!("{}: {text}.", node_label(view, node));
@@ -34,7 +37,7 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
     found
 }
 
-/// Where the encoder comes from.
+/// A hint for codecs that need liquidsoap's ffmpeg support.
 fn ffmpeg(codec: &str) -> &'static str {
     if codec == Codec::Aac.name() { ", which comes with its ffmpeg support" } else { "" }
 }
@@ -56,8 +59,8 @@ mod tests {
         assert_eq!(
             problems(&it.view),
             [
-                "/a and 1 more cannot be made: no node encodes aac; install liquidsoap on a node (apt install liquidsoap), which is \
-              found within a minute."
+                "/a and 1 more cannot be transcoded: no node encodes aac; install liquidsoap on a node (apt install liquidsoap); the node \
+                detects it within a minute."
             ]
         );
         it.load(2).transcoder.program = "Liquidsoap 2.1.3".into();
@@ -68,3 +71,5 @@ mod tests {
         assert_eq!(problems(&it.view), ["host2: /a is not made: it ended."]);
     }
 }
+
+//~ living>reachable heard>report made>transcode nobody>describe_missing complains>describe_failure said>reported without>unsupported ffmpeg>ffmpeg_hint it>cluster what_nobody_can_make_is_said_with_what_to_do>missing_encoder_is_reported_with_its_fix

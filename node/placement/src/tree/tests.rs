@@ -5,7 +5,7 @@ use crate::{
     reach::Unreached,
 };
 
-/// Nodes that all hold `/live`, which node 1 sends.
+/// A cluster in which every node holds `/live`, whose origin is node 1.
 fn cluster(size: u8, rtt_ms: impl Fn(NodeId, NodeId) -> u32) -> Example {
     let (mut it, all) = (Example::nodes(size), (1..=NodeId::from(size)).collect::<Vec<_>>());
     it.on_air("/live", 1, 7, 100, &all);

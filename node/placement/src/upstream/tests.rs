@@ -1,7 +1,7 @@
 use super::*;
 use crate::example::{Example, name};
 
-/// Node 1 copies `/live`, which node 2 sends. Its parent is node 3.
+/// Node 1 copies `/live`, whose origin is node 2. The parent of node 1 is node 3.
 const IN_TREE: [NodeId; 3] = [3, 4, 2];
 
 fn cluster() -> Example {
@@ -14,7 +14,7 @@ fn at<R>(it: &Example, now_ms: u64, f: impl FnOnce(&CopyState<'_>) -> R) -> R {
     f(&CopyState { view: &it.view, mount: &name("/live"), newest: (7, 100), now_ms })
 }
 
-/// After how long a silence of node 3 counts as a stall.
+/// How long node 3 must send nothing before it counts as stalled.
 fn stall_ms(it: &Example) -> Option<u64> {
     let mut choice = UpstreamChoice::default();
     (0..60_000).step_by(250).find(|ms| at(it, *ms, |copy| choice.has_stalled(copy, 3, *ms)))

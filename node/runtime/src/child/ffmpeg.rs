@@ -1,7 +1,7 @@
 //! ffmpeg as a child process, which decodes and encodes for the node.
 //!
-//! What it reads comes from outside: it runs as nobody where the node is root, reads its standard input alone, and knows no format
-//! that names other files.
+//! Its input is untrusted. So ffmpeg runs as the user `nobody` if the node is root, reads only its standard input, and
+//! is limited to formats that cannot refer to other files.
 
 use std::{path::Path, process::Stdio, time::Duration};
 
@@ -17,10 +17,10 @@ use crate::child::ProgramMode;
 const NAME: &str = "ffmpeg";
 const ALWAYS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe,cache \
                       -format_whitelist mp3,aac,ogg,flac,matroska,mov,wav,aiff";
-/// How long it has to end when its output has.
+/// How long ffmpeg may take to exit after its output has ended.
 const END_LIMIT: Duration = Duration::from_secs(10);
 
-/// One that runs. Dropped, it is killed.
+/// A running ffmpeg process. Dropping it kills the process.
 pub struct Ffmpeg {
     child: Child,
     last: LastLine,
@@ -29,10 +29,10 @@ pub struct Ffmpeg {
 }
 
 impl Ffmpeg {
-    /// Starts it with options that are divided by blanks.
+    /// Starts ffmpeg with whitespace-separated options, and returns it with its standard input and output.
     ///
     /// # Errors
-    /// Why it does not run, and what to do.
+    /// A message if ffmpeg is not installed or cannot be started.
     pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), String> {
         let options = format!("{ALWAYS} {options}");
         let found = spawn_blocking(move || {
@@ -49,23 +49,25 @@ impl Ffmpeg {
         Ok((Self { child, last, reader, _keeper: keeper }, input, output))
     }
 
-    /// Lets everything else on the machine go first: it would inherit the node's priority.
+    /// Lowers ffmpeg's scheduling priority. It would otherwise inherit the node's priority.
     pub fn in_the_background(&self) {
         let pid = self.child.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
         if let Some(Err(error)) = pid.map(|pid| rustix::process::setpriority_process(Some(pid), 5)) {
-            tracing::debug!(%error, "ffmpeg keeps the node's priority");
+            tracing::debug!(%error, "failed to lower ffmpeg's priority");
         }
     }
 
-    /// Waits for its end, after that of its output.
+    /// Waits for ffmpeg to exit. Call it after the output has ended.
     ///
     /// # Errors
-    /// How it failed, with its last words.
+    /// A message with the exit status and the last line that ffmpeg logged, or a timeout.
     pub async fn ended(mut self) -> Result<(), String> {
         let ended = timeout(END_LIMIT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
-        match ended.map_err(|_| "ffmpeg does not end")? {
+        match ended.map_err(|_| "ffmpeg did not exit after its output ended")? {
             Ok(status) if status.success() => Ok(()),
             ended => Err(format!("ffmpeg {} ({})", describe(ended), self.last.get())),
         }
     }
 }
+
+//~ ALWAYS>BASE_OPTIONS END_LIMIT>EXIT_TIMEOUT in_the_background>lower_priority ended#0>wait_for_exit last>last_line keeper>parent_guard _keeper>_parent_guard

@@ -1,29 +1,29 @@
-//! What the child says on its standard output and error.
+//! Logs a child process's standard output and error.
 
 use std::sync::{Arc, Mutex};
 
 use autoradio_text::sanitize;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// The longest line kept; more of it is left out.
+/// Lines are truncated to this many bytes.
 const MAX_LINE: usize = 400;
 
-/// The last line that the child said, shared. Cheap to clone.
+/// A shared handle to the last line that a child process wrote. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct LastLine(Arc<Mutex<String>>);
 
 impl LastLine {
-    /// The last line; empty where there was none.
+    /// The last line; empty if there was none.
     pub fn get(&self) -> String {
-        self.0.lock().expect("nothing panics while it holds the line").clone()
+        self.0.lock().expect("no code panics while holding the lock").clone()
     }
 
     fn set(&self, line: &str) {
-        line.clone_into(&mut self.0.lock().expect("nothing panics while it holds the line"));
+        line.clone_into(&mut self.0.lock().expect("no code panics while holding the lock"));
     }
 }
 
-/// Logs each line at debug level and remembers the last, until the pipe ends.
+/// Logs each line at debug level and stores the last one, until the pipe closes.
 pub async fn follow(program: &'static str, mut pipe: impl AsyncRead + Unpin, last: LastLine) {
     let mut chunk = [0; 4_096];
     let mut line = Vec::new();
@@ -63,3 +63,5 @@ mod tests {
         assert_eq!(last.get().len(), MAX_LINE);
     }
 }
+
+//~ say>log_line follow>log_output

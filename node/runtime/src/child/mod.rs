@@ -1,4 +1,4 @@
-//! Programs that the node runs: found, started as another user, followed, and ended with the node.
+//! Child processes: finds programs, starts them as another user, logs their output, and stops them with the node.
 
 mod ffmpeg;
 mod log;

@@ -1,30 +1,30 @@
-//! Passwords between the daemon and its programs: made at each start, and known to these alone.
+//! Passwords that only the daemon and its child processes know. They are generated at each start.
 
 use std::fmt;
 
 use subtle::ConstantTimeEq;
 
-/// One password. It is not shown by `Debug`.
+/// A password. Its `Debug` output is redacted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password(String);
 
 impl Password {
-    /// 128 random bits in hex, which need no quoting in XML or anywhere.
+    /// Generates 128 random bits in hex, which needs no escaping in XML or other formats.
     ///
     /// # Errors
-    /// The system has no random numbers.
+    /// The operating system's random number generator failed.
     pub fn random() -> Result<Self, getrandom::Error> {
         let mut bits = [0; 16];
         getrandom::fill(&mut bits)?;
         Ok(Self(bits.iter().map(|byte| format!("{byte:02x}")).collect()))
     }
 
-    /// The password itself.
+    /// The password in plain text.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// Whether somebody said it. Takes as long for any other of its length.
+    /// Whether `candidate` is this password. The comparison takes constant time for candidates of the same length.
     pub fn is(&self, said: &str) -> bool {
         self.0.as_bytes().ct_eq(said.as_bytes()).into()
     }
@@ -35,3 +35,5 @@ impl fmt::Debug for Password {
         f.write_str("Password(…)")
     }
 }
+
+//~ is>matches said>candidate

@@ -1,4 +1,4 @@
-//! A program as a child process: started, told things, ended.
+//! Starts, signals and stops child processes.
 
 use std::{io, process::ExitStatus, time::Duration};
 
@@ -9,11 +9,11 @@ use tokio::{
     time::timeout,
 };
 
-/// How long it has to end by itself; Icecast takes 0.75 s.
+/// How long a child may take to exit after SIGTERM. Icecast takes 0.75 s.
 pub const TERM_LIMIT: Duration = Duration::from_secs(3);
 
-/// Starts the child from a thread that lives as long as the keeper: the kernel sends the death signal when the
-/// *thread* that forked ends, and tokio's threads come and go.
+/// Spawns the child from a thread that lives until the returned sender is dropped. The kernel sends the parent-death
+/// signal when the *thread* that forked exits, and tokio's threads can exit at any time.
 pub async fn spawn_kept(mut command: Command) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
     let (keeper, kept) = std::sync::mpsc::channel::<()>();
     let (answer, answered) = oneshot::channel();
@@ -23,7 +23,7 @@ pub async fn spawn_kept(mut command: Command) -> io::Result<(Child, std::sync::m
         let spawned = command.spawn();
         drop(guard);
         if answer.send(spawned).is_ok() {
-            // Ends when the keeper is dropped: nothing is ever sent.
+            // Nothing is ever sent, so this returns when the sender is dropped.
             let _ = kept.recv();
         }
     })?;
@@ -31,7 +31,7 @@ pub async fn spawn_kept(mut command: Command) -> io::Result<(Child, std::sync::m
     Ok((child, keeper))
 }
 
-/// How it ended.
+/// Describes how a child exited.
 pub fn describe(ended: io::Result<ExitStatus>) -> String {
     use std::os::unix::process::ExitStatusExt;
     match ended {
@@ -40,7 +40,7 @@ pub fn describe(ended: io::Result<ExitStatus>) -> String {
             (None, Some(signal)) => format!("killed by signal {signal}"),
             (None, None) => "ended".to_owned(),
         },
-        Err(error) => format!("cannot be watched: {error}"),
+        Err(error) => format!("could not be waited for: {error}"),
     }
 }
 
@@ -53,13 +53,15 @@ pub fn signal(program: &str, child: &Child, signal: Signal) {
     }
 }
 
-/// SIGTERM, and SIGKILL where that does not help.
+/// Sends SIGTERM, and SIGKILL if the child has not exited after [`TERM_TIMEOUT`].
 pub async fn end(program: &str, child: &mut Child) {
     signal(program, child, Signal::TERM);
     if timeout(TERM_LIMIT, child.wait()).await.is_err() {
-        tracing::warn!("{program} did not end in {TERM_LIMIT:?}; killing it");
+        tracing::warn!("{program} did not exit within {TERM_LIMIT:?}; killing it");
         if let Err(error) = child.kill().await {
             tracing::warn!(%error, "{program} could not be killed");
         }
     }
 }
+
+//~ TERM_LIMIT>TERM_TIMEOUT spawn_kept>spawn_with_parent_thread keeper>parent_guard kept>released answer>result_sender answered>result_receiver describe>describe_exit end>terminate

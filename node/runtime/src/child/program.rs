@@ -1,4 +1,4 @@
-//! Where a program is, whom it runs as, and how it is started.
+//! Finds a program and its user, and builds the command that starts it.
 
 use std::{
     ffi::OsString,
@@ -10,22 +10,24 @@ use std::{
 
 use tokio::process::Command;
 
-/// Whom a root daemon runs a program as.
+/// The user that a program runs as when the daemon is root.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     name: String,
+    /// The user id.
     pub uid: u32,
+    /// The id of the user's primary group.
     pub gid: u32,
 }
 
-/// Where a program is that has one of these names, by the configuration; `None` where it is off or not installed.
+/// The path of the program with one of these names, according to `mode`; `None` if it is turned off or not installed.
 pub fn find(mode: &ProgramMode, names: &[&str]) -> Option<PathBuf> {
     match mode {
         ProgramMode::Off => None,
         ProgramMode::Path(path) => Some(path.clone()),
         ProgramMode::Auto => {
             let paths = std::env::var_os("PATH").unwrap_or_default();
-            // A daemon's PATH may be anything.
+            // A daemon's PATH may lack the standard directories.
             let dirs = std::env::split_paths(&paths).chain(["/usr/bin", "/usr/local/bin"].map(PathBuf::from));
             let mut candidates = dirs.flat_map(|dir| names.iter().map(move |name| dir.join(name)));
             candidates.find(|path| is_program(path))
@@ -37,10 +39,10 @@ fn is_program(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
 }
 
-/// A program's own folder, made if need be, for its user alone.
+/// Creates a program's directory if it is missing, with access for the program's user only.
 ///
 /// # Errors
-/// It cannot be made, or given away.
+/// The directory cannot be created, or its owner cannot be changed.
 pub fn folder(dir: &Path, user: Option<&User>) -> io::Result<()> {
     match fs::DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -49,11 +51,12 @@ pub fn folder(dir: &Path, user: Option<&User>) -> io::Result<()> {
     user.map_or(Ok(()), |user| chown(dir, Some(user.uid), Some(user.gid)))
 }
 
-/// The command that runs a program in its folder, which is its working directory: those above it may be closed to its user.
+/// Builds the command that runs a program. `dir` is its working directory, because its user may have no access to the
+/// parent directories.
 pub fn command(path: &Path, arguments: &[&str], dir: &Path, user: Option<&User>) -> Command {
     let mut words: Vec<OsString> = Vec::new();
     if let Some(setpriv) = ["/usr/bin/setpriv", "/bin/setpriv"].map(Path::new).into_iter().find(|p| is_program(p)) {
-        // A daemon that is killed takes its programs along, else they would go on without it.
+        // Kill the child when the daemon dies. It would otherwise keep running as an orphan.
         words.extend([setpriv.into(), "--pdeathsig".into(), "KILL".into()]);
         if let Some(user) = user {
             words.extend(["--reuid".into(), user.name.clone().into()]);
@@ -70,7 +73,8 @@ pub fn command(path: &Path, arguments: &[&str], dir: &Path, user: Option<&User>)
     command
 }
 
-/// The first of these users that there is, for a daemon that is root; `None`: the daemon's own.
+/// The first of these users that exists, if the daemon is root. `None` means that the program runs as the daemon's
+/// user.
 pub fn user(names: &[&str]) -> Option<User> {
     if !rustix::process::geteuid().is_root() {
         return None;
@@ -90,15 +94,15 @@ fn parse_user(passwd: &str, name: &str) -> Option<User> {
     })
 }
 
-/// Whether and how to run a program that is not ours.
+/// Whether to run an external program, and where to find it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ProgramMode {
-    /// Where it is found on PATH.
+    /// Run the program if it is found on PATH.
     #[default]
     Auto,
-    /// Never.
+    /// Never run the program.
     Off,
-    /// This program.
+    /// Run the program at this path.
     Path(PathBuf),
 }
 
@@ -122,3 +126,5 @@ mod tests {
         assert!(find(&ProgramMode::Auto, &["no-such-program", "sh"]).is_some_and(|path| path.ends_with("sh")));
     }
 }
+
+//~ folder>create_private_dir words>argv off_is_off_and_a_path_is_taken_as_it_is>find_follows_the_program_mode

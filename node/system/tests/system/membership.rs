@@ -96,7 +96,10 @@ fn a_dead_node_is_removed_by_any_other_and_joins_anew_under_a_new_id() {
     // Removing a live node is refused while another is dead, and the error gives the voter counts.
     for n in [1, 2] {
         let (code, _, said) = cluster.radioctl(n, &["node", "remove", &format!("host{}", 3 - n), "--yes"]);
-        assert!(code == 1 && said.contains("1 of the 2 voters left would answer, and 2 are needed"), "{code} {said}");
+        assert!(
+            code == 1 && said.contains("1 of the 2 remaining voters would be reachable, and 2 are needed"),
+            "{code} {said}"
+        );
         assert!(said.contains("host3"), "it says who is silent: {said}");
     }
     let (code, _, said) = cluster.radioctl(2, &["node", "remove", "host7", "--yes"]);

@@ -46,14 +46,14 @@ fn dig_gets_the_fit_nodes_and_no_dead_one() {
             .then_some(())
     });
     println!("a dead node left DNS after {took:?}");
-    let went = "host2 does not answer any more";
+    let went = "host2 is unreachable; other nodes take over";
     cluster.wait_log(1, went);
     cluster.restart(2);
     wait_until("a node that is only run serves the cluster's domain", Duration::from_secs(30), || {
         (addresses(dig(&cluster, &["@10.77.0.2", "+short", "radio.test", "A"])) == everyone).then_some(())
     });
     // Regression check: the leader used to log up to ten openraft lines per second while a node was down.
-    cluster.wait_log(1, "host2 is back, after ");
+    cluster.wait_log(1, "host2 is reachable again after ");
     let log = cluster.log(1);
     let since: Vec<_> = log.lines().skip_while(|line| !line.contains(went)).collect();
     assert!(since.len() < 10 && !log.contains("openraft"), "{}", since.join("\n"));

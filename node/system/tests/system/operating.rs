@@ -114,7 +114,7 @@ fn the_records_that_doctor_prints_delegate_the_domain_and_a_firewall_is_found() 
     doctor("icecast", "ok", "host1, host2: Icecast 2.");
     doctor("certificates", "ok", "the certificate for other nodes is valid");
     cluster.testbed.script(&["close", "2", "80"]);
-    doctor("ports", "problem", "Port 80/tcp of host2 (10.77.0.2) is not reached from host1");
+    doctor("ports", "problem", "Port 80/tcp of host2 (10.77.0.2) is not reachable from host1");
 }
 
 #[test]

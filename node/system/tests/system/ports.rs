@@ -56,7 +56,8 @@ fn a_leader_behind_a_closed_port_hands_on_and_every_node_names_the_port() {
     // Twice the goal: other tests share the machine.
     assert!(gap < Duration::from_secs(8), "{gap:?}");
 
-    let said = format!("host{shut} can call the others, but nobody reaches its port 2380: open it in the firewall");
+    let said =
+        format!("host{shut} can connect to other nodes, but no node can reach its port 2380: open it in the firewall");
     for n in 1..=3 {
         wait_until(&format!("host{n} names the port"), Duration::from_secs(20), || {
             problems(&cluster, n).contains(&said).then_some(())
