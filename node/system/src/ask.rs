@@ -28,7 +28,7 @@ impl Cluster {
     #[must_use]
     pub fn radioctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
         let (binary, socket) = (self.program(n, "radioctl"), self.socket(n).display().to_string());
-        let line = [&[binary.to_str().expect("a plain path"), "--socket", socket.as_str()], arguments].concat();
+        let line = [&[binary.to_str().expect("the path is UTF-8"), "--socket", socket.as_str()], arguments].concat();
         self.exec(n, &line)
     }
 

@@ -24,7 +24,7 @@ impl Clock {
 
     /// The command prefix that runs a program with this clock.
     pub(crate) fn words(&self) -> Vec<String> {
-        let library = library().expect("it was there when the clock was made");
+        let library = library().expect("libfaketime is still installed");
         vec![
             "env".into(),
             format!("LD_PRELOAD={}", library.display()),

@@ -134,7 +134,7 @@ impl Cluster {
     /// Joins host `n` to host 1 with a new token.
     pub fn join(&mut self, n: usize) {
         let token = self.token_file(1, &format!("token{n}"));
-        self.start(n, &["join", "host1", "--token-file", token.to_str().expect("a plain path")]);
+        self.start(n, &["join", "host1", "--token-file", token.to_str().expect("the path is UTF-8")]);
         self.wait_log(n, "joined in");
     }
 
@@ -150,7 +150,7 @@ impl Cluster {
         let binary = self.program(n, "autoradio-node");
         let (data, socket) = (self.data_dir(n).display().to_string(), self.socket(n).display().to_string());
         let (name, clients) = (format!("host{n}"), format!("http://127.0.0.1:2379,http://{ip}:2379"));
-        let mut line = vec![binary.to_str().expect("a plain path")];
+        let mut line = vec![binary.to_str().expect("the path is UTF-8")];
         line.extend(verb);
         line.extend(["--name", &name, "--data-dir", &data, "--admin-socket", &socket, "--peer-ip", &ip]);
         line.extend(["--public-ip", &ip, "--max-clients", "5000"]);
@@ -219,7 +219,7 @@ impl Cluster {
     #[must_use]
     pub fn join_anew(&self, n: usize, at: usize) -> String {
         let (token, host) = (self.token_file(at, &format!("again{n}")), format!("host{at}"));
-        let line = self.line(n, &["join", &host, "--token-file", token.to_str().expect("a plain path")]);
+        let line = self.line(n, &["join", &host, "--token-file", token.to_str().expect("the path is UTF-8")]);
         let line: Vec<&str> = line.iter().map(String::as_str).collect();
         let (code, out, err) = self.exec(n, &line);
         assert_eq!(code, 0, "join {host} on host{n}: {out}{err}");

@@ -152,7 +152,8 @@ impl RawSource {
         let binary = program("raw-source");
         let file = file.display().to_string();
         let ips: Vec<_> = hosts.iter().map(|h| h.ip()).collect();
-        let mut line = vec![binary.to_str().expect("a plain path"), mime, file.as_str(), credentials.mount.as_str()];
+        let mut line =
+            vec![binary.to_str().expect("the path is UTF-8"), mime, file.as_str(), credentials.mount.as_str()];
         line.extend([credentials.username.as_str(), credentials.password.as_str()]);
         line.extend(ips.iter().map(String::as_str));
         let log = format!("raw-source{}.log", credentials.mount.replace('/', "_"));

@@ -32,7 +32,7 @@ impl Undo {
         }
         match self.0.wait() {
             Ok(status) if status.success() => {}
-            ended => eprintln!("something of this test may be left: cleaning up ended with {ended:?}"),
+            ended => eprintln!("cleanup failed, so processes of this test may be left: {ended:?}"),
         }
     }
 }

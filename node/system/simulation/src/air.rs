@@ -136,7 +136,8 @@ impl Air {
         let mut book = self.book.0.lock().expect(UNPOISONED);
         let bytes = book.frames.entry((mount.clone(), position)).or_insert_with(|| frame.data.clone());
         if *bytes != frame.data {
-            self.findings.inside(format!("{} has other bytes at {position:?} of {mount} than another", self.name));
+            self.findings
+                .inside(format!("{} and another node have different bytes at {position:?} of {mount}", self.name));
         }
     }
 

@@ -14,7 +14,7 @@ use crate::{
     wire::{Failure, Place, Reply, Request},
 };
 
-pub(crate) const UNPOISONED: &str = "a run is one thread, and a panic in it is found";
+pub(crate) const UNPOISONED: &str = "the lock is not poisoned";
 
 /// The normal delay of a message. The next two constants describe late messages, which others overtake.
 const DELAY_MS: std::ops::RangeInclusive<u64> = 1..=10;

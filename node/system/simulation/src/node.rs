@@ -51,7 +51,7 @@ impl Driven {
     pub(crate) fn new(now_ms: u64, dice: &mut Dice, rate: u64) -> Self {
         let mut builder = Builder::new_current_thread();
         seed(builder.enable_time().start_paused(true), dice);
-        let runtime = builder.build().expect("a runtime without IO needs nothing of the system");
+        let runtime = builder.build().expect("a runtime without IO can always be built");
         let born = runtime.block_on(async { Instant::now() });
         Self { runtime, rate, born, born_ms: now_ms }
     }
@@ -212,7 +212,7 @@ impl Slot {
     pub(crate) fn bootstrap(&self, voters: BTreeMap<NodeId, String>, findings: &Findings) {
         let Some(life) = &self.life else { return };
         if let Err(error) = life.driven.runtime.block_on(life.server.consensus.bootstrap(voters)) {
-            findings.inside(format!("the cluster could not be made: {error}"));
+            findings.inside(format!("the cluster could not be created: {error}"));
         }
     }
 

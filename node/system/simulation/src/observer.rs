@@ -93,7 +93,8 @@ impl Observer for Witness {
         let chain = events.iter().fold(at.chain, fold);
         (at.chain, at.index) = (chain, index);
         if *book.chains.entry(index).or_insert(chain) != chain {
-            self.findings.inside(format!("{} has other events than others up to entry {index}", self.name));
+            self.findings
+                .inside(format!("{} applied different events than other nodes up to entry {index}", self.name));
         }
         let Some(watched) = at.watched.and_then(|place| book.watched.get_mut(place)) else { return };
         watched.changes.extend(events.iter().filter_map(change));
@@ -106,7 +107,7 @@ impl Observer for Witness {
         book.snapshots_taken += usize::from(at.watched.is_some());
         let known = if index == 0 { Some(0) } else { book.chains.get(&index).copied() };
         let Some(chain) = known else {
-            self.findings.inside(format!("{} has a snapshot of entry {index}, at which nobody was", self.name));
+            self.findings.inside(format!("{} has a snapshot of entry {index}, which no node has applied", self.name));
             return;
         };
         let revision: Revision = machine.revision();

@@ -139,7 +139,7 @@ impl World {
             self.tick();
         }
         if !self.made {
-            self.shared.findings.add(format!("the cluster was not made within {MAKE_LIMIT_MS} ms"));
+            self.shared.findings.add(format!("the cluster was not created within {MAKE_LIMIT_MS} ms"));
             return false;
         }
         self.crowd.at_work.store(u64::from(CLIENTS + HOLDERS) + ENCODERS + WRITERS, Ordering::Relaxed);
@@ -273,7 +273,7 @@ impl World {
                     Some(format!("node{}: {status:?}", slot.place))
                 });
                 let states: Vec<_> = states.collect();
-                self.shared.findings.inside(format!("not whole after {WHOLE_LIMIT_MS} ms: {}", states.join("\n")));
+                self.shared.findings.inside(format!("not converged after {WHOLE_LIMIT_MS} ms: {}", states.join("\n")));
                 return;
             }
             self.tick();
@@ -328,7 +328,7 @@ impl World {
         let lives = self.slots.iter().filter_map(|slot| slot.life.as_ref());
         let snapshots: Vec<_> = lives.map(|life| life.server.consensus.read(|m| m.to_snapshot())).collect();
         if snapshots.windows(2).any(|pair| pair[0] != pair[1]) && !findings.any() {
-            findings.add("machines differ that applied the same entries");
+            findings.add("state machines differ although they applied the same entries");
         }
     }
 }

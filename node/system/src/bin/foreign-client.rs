@@ -85,10 +85,10 @@ async fn everything_once(mut client: Client, when: &str) {
     let proclaim = ProclaimOptions::new().with_leader(leader.clone());
     retry("proclaim", async || client.proclaim("still me", Some(proclaim.clone())).await).await;
     let seen = retry("leader", async || client.leader(key("election")).await).await;
-    assert_eq!(seen.kv().expect("somebody leads").value(), b"still me");
+    assert_eq!(seen.kv().expect("the election has a leader").value(), b"still me");
     let mut observed = retry("observe", async || client.observe(key("election")).await).await;
-    let first = observed.message().await.expect("it can be observed").expect("somebody leads");
-    assert_eq!(first.kv().expect("somebody leads").value(), b"still me");
+    let first = observed.message().await.expect("the observe stream has no error").expect("the election has a leader");
+    assert_eq!(first.kv().expect("the election has a leader").value(), b"still me");
     let resign = ResignOptions::new().with_leader(leader);
     retry("resign", async || client.resign(Some(resign.clone())).await).await;
 
@@ -125,7 +125,7 @@ async fn through_the_kill(mut client: Client) {
         counter.await.expect("counting goes on");
     }
     let count = retry("get", async || client.get("count", None).await).await;
-    assert_eq!(count.kvs()[0].value(), (2 * COUNTS).to_string().as_bytes(), "one at a time held the lock");
+    assert_eq!(count.kvs()[0].value(), (2 * COUNTS).to_string().as_bytes(), "only one client held the lock at a time");
     // Wait longer than the TTL, to show that the new leader renews the lease.
     tokio::time::sleep(Duration::from_secs(11)).await;
     let kept = retry("get", async || client.get("kept", None).await).await;

@@ -85,3 +85,5 @@ impl Encoder {
         (self.link, self.next) = (Some(Link { node, id, since_ms: env.now, may_send: !is_sender }), env.now / FRAME_MS);
     }
 }
+
+//~ dice>rng

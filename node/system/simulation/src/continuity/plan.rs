@@ -152,3 +152,5 @@ fn encoder(dice: &mut Dice, priority: i32) -> EncoderPlan {
     let kind = dice.pick(&kinds).unwrap_or(EncoderKind::Buffering);
     EncoderPlan { kind, priority, frames_per_tick: dice.pick(&[2, 10, 1_000]).unwrap_or(2) }
 }
+
+//~ dice>rng

@@ -120,3 +120,5 @@ impl Store {
         self.apply(&Command::Txn(release_origin(&self.mount, expected.unsigned_abs())));
     }
 }
+
+//~ dice>rng

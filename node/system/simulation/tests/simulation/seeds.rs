@@ -84,7 +84,7 @@ fn the_same_seed_gives_the_same_run() {
         }
         traces.insert(first.trace);
     }
-    assert_eq!(traces.len() as u64, seeds, "other seeds give other runs");
+    assert_eq!(traces.len() as u64, seeds, "different seeds give different runs");
 }
 
 //~ who_has_just_voted_does_not_stand>node_that_just_voted_starts_no_election

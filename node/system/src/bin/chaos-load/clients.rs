@@ -170,7 +170,7 @@ async fn ask(channel: Channel, key: &str, action: Action) -> Result<Told, Status
             }
             let found = reply.responses.into_iter().next().and_then(|op| op.response);
             let Some(OpResponse::ResponseRange(found)) = found else {
-                return Err(Status::internal("a swap that failed does not say what it found"));
+                return Err(Status::internal("a failed swap returned no range response"));
             };
             let (saw, written_at) = seen(found.kvs.first());
             Ok((action, Outcome::NotSwapped(saw), revision(reply.header), written_at))

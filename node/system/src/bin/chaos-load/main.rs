@@ -91,7 +91,8 @@ async fn run(duration: Duration, faults: &Path, endpoints: &[String]) -> Result<
         (finals::of_all(endpoints, &channels, last).await, watched)
     };
     let whole = tokio::time::timeout(WHOLE_LIMIT, whole).await;
-    let (finals, watched) = whole.map_err(|_| format!("not whole {WHOLE_LIMIT:?} after the last fault"))?;
+    let (finals, watched) =
+        whole.map_err(|_| format!("the cluster had not converged {WHOLE_LIMIT:?} after the last fault"))?;
     let history = recorder.history();
     check(&history).map_err(|violation| violation.to_string())?;
     let holds = recorder.holds();

@@ -10,7 +10,7 @@ use std::{
 
 use autoradio_check::{Hold, Op, TimeUs, Value};
 
-const UNPOISONED: &str = "nothing panics while it holds the history";
+const UNPOISONED: &str = "the history's lock is not poisoned";
 
 /// The history of all clients. Clones share the same history.
 #[derive(Clone)]

@@ -29,7 +29,7 @@ pub(crate) struct Sample {
 
 impl Sample {
     pub(crate) fn new(elapsed: Duration, mut latencies: Vec<u32>) -> Self {
-        assert!(!latencies.is_empty(), "nothing was answered");
+        assert!(!latencies.is_empty(), "no request completed");
         latencies.sort_unstable();
         Self { elapsed, latencies }
     }

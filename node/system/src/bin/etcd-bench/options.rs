@@ -10,11 +10,11 @@ autoradio-node must be built. etcd is taken from $ETCD or PATH. Data is stored b
 
 Options:
   --seconds N       how long each measure takes (default 6)
-  --rounds N        how often each is measured; medians are told (default 3)
+  --rounds N        how often each is measured; medians are reported (default 3)
   --only MEASURE    only measures whose name contains this:
                     sequential put, put, linearizable get, serializable get, watch,
                     one of 20,000 watches
-  --side ours|etcd  one of both alone
+  --side ours|etcd  measure only one cluster
   -h, --help        this text";
 
 #[derive(Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ mod tests {
         assert_eq!(parse("--seconds 2 --rounds 1 --only watch --side etcd"), Ok(Asked::Run(wanted)));
         assert_eq!(parse("--seconds 2 --help"), Ok(Asked::Help));
         for measure in MEASURES {
-            assert!(USAGE.contains(measure), "{measure} is not told of");
+            assert!(USAGE.contains(measure), "{measure} is missing from the usage text");
         }
     }
 

@@ -36,7 +36,7 @@ impl Report {
                 let (Some(ours), Some(etcd)) = (of(Side::Ours), of(Side::Etcd)) else { continue };
                 let better = if more_is_better { ours / etcd } else { etcd / ours };
                 writeln!(table, "| {measure} | {name} | {ours:.digits$} | {etcd:.digits$} | {better:.2} |")
-                    .expect("text can be added to a text");
+                    .expect("writing to a String cannot fail");
             }
         }
         table

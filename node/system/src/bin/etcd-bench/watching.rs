@@ -42,7 +42,7 @@ pub(crate) async fn others(channels: &[Channel]) -> Vec<Watcher> {
 
 /// Writes for `duration`, and measures the latency of every delivery to `receivers` watchers.
 pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: usize) -> Sample {
-    let puts = usize::try_from(duration.as_millis() / PAUSE.as_millis()).expect("seconds, not years").max(1);
+    let puts = usize::try_from(duration.as_millis() / PAUSE.as_millis()).expect("the duration is short").max(1);
     let (begun, mut watchers) = (Instant::now(), JoinSet::new());
     let started: Arc<Vec<AtomicU64>> = Arc::new((0..puts).map(|_| AtomicU64::new(0)).collect());
     for number in 0..hearing {
@@ -58,7 +58,7 @@ pub(crate) async fn fan_out(channels: &[Channel], duration: Duration, hearing: u
         client.put(request).await.expect("a healthy cluster takes writes");
     }
     let latencies = watchers.join_all().await.concat();
-    assert_eq!(latencies.len(), hearing * puts, "every watcher hears of every put");
+    assert_eq!(latencies.len(), hearing * puts, "every watcher receives every put");
     Sample::new(putting.elapsed(), latencies)
 }
 
@@ -76,12 +76,12 @@ impl Watcher {
         for key in keys {
             let create = WatchCreateRequest { key: key.clone().into(), ..WatchCreateRequest::default() };
             let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-            requests.try_send(request).expect("there is room for all");
+            requests.try_send(request).expect("the channel has room for all requests");
         }
         let answers = WatchClient::new(channel).watch(ReceiverStream::new(receiver)).await;
         let mut answers = answers.expect("watches are served").into_inner();
         for _ in keys {
-            let created = answers.message().await.expect("the stream lives").expect("the stream goes on");
+            let created = answers.message().await.expect("the stream has no error").expect("the stream has not ended");
             assert!(created.created, "{created:?}");
         }
         Self { _requests: requests, answers }
@@ -91,7 +91,8 @@ impl Watcher {
     async fn hear(mut self, started: Arc<Vec<AtomicU64>>, begun: Instant) -> Vec<u32> {
         let mut latencies = Vec::with_capacity(started.len());
         while latencies.len() < started.len() {
-            let answer = self.answers.message().await.expect("the stream lives").expect("the stream goes on");
+            let answer =
+                self.answers.message().await.expect("the stream has no error").expect("the stream has not ended");
             let now = u64::from(micros(begun.elapsed()));
             for event in answer.events {
                 let value = event.kv.expect("every event has a pair").value;

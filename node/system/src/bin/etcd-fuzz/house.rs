@@ -83,7 +83,7 @@ impl House {
 
     /// The token for a login, if there is one.
     pub(crate) fn token(&self, login: Login) -> Option<String> {
-        let tokens = self.tokens.lock().expect("nobody panics while it is held");
+        let tokens = self.tokens.lock().expect("the lock is not poisoned");
         match login {
             Login::Nobody => None,
             Login::User => tokens[0].clone(),
@@ -107,7 +107,7 @@ impl House {
             let mut auth = AuthClient::new(self.channels[0].clone());
             let login = AuthenticateRequest { name: name.into(), password: PASSWORD.into() };
             let token = auth.authenticate(login).await.ok().map(|answer| answer.into_inner().token);
-            self.tokens.lock().expect("nobody panics while it is held")[number] = token;
+            self.tokens.lock().expect("the lock is not poisoned")[number] = token;
         }
     }
 

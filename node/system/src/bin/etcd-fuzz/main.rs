@@ -68,7 +68,7 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
                 let token = house.token(maker.login(number / house.channels.len()));
                 let call = maker.call(&methods, house.revision());
                 let code = call::make(channel.clone(), &call, token).await;
-                answered.lock().expect("nobody panics while counting").count(&call.method, code);
+                answered.lock().expect("the lock is not poisoned").count(&call.method, code);
             }
         });
     }
@@ -84,19 +84,19 @@ async fn run(seed: u64, lasts: Duration, endpoints: &[String]) -> Result<(), Str
     let mut silent = probes.join_all().await;
     // Report a panic in a client: it is a bug in the fuzzer.
     while let Some(ended) = tasks.join_next().await {
-        ended.map_err(|error| format!("a client broke off: {error}"))?;
+        ended.map_err(|error| format!("a client panicked: {error}"))?;
     }
-    println!("{}", answered.lock().expect("nobody panics while counting"));
+    println!("{}", answered.lock().expect("the lock is not poisoned"));
     silent.sort();
     for (number, longest) in &silent {
-        println!("{}: answered nothing for {longest:?} at most", endpoints[*number]);
+        println!("{}: unresponsive for at most {longest:?}", endpoints[*number]);
     }
     let whole = tokio::time::timeout(WHOLE_LIMIT, finals::equal(&house, endpoints)).await;
     whole.map_err(|_| format!("the members did not answer, or were not equal, within {WHOLE_LIMIT:?}"))??;
     match silent.iter().find(|(_, longest)| *longest > SILENT_MAX) {
-        Some((number, longest)) => Err(format!("{} answered nothing for {longest:?}", endpoints[*number])),
+        Some((number, longest)) => Err(format!("{} was unresponsive for {longest:?}", endpoints[*number])),
         None => Ok(()),
     }
 }
 
-//~ SILENT_MAX>UNRESPONSIVE_MAX WHOLE_LIMIT>CONVERGENCE_TIMEOUT house>harness silent>outages whole>converged
+//~ SILENT_MAX>UNRESPONSIVE_MAX WHOLE_LIMIT>CONVERGENCE_TIMEOUT silent>outages whole>converged

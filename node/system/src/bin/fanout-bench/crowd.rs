@@ -26,7 +26,7 @@ const AGENT: &str =
 /// An address in the network that `scripts/bench` makes local. A connection to it also comes from it, so each listener
 /// is a separate client group.
 pub(crate) fn address(number: usize, port: u16) -> SocketAddr {
-    let number = u32::try_from(number % 60_000).expect("it is small");
+    let number = u32::try_from(number % 60_000).expect("the number is below 60,000");
     (Ipv4Addr::from_bits(Ipv4Addr::new(11, 0, 0, 1).to_bits() + (number << 8)), port).into()
 }
 
@@ -43,7 +43,8 @@ struct Listener {
 
 impl Listener {
     fn connect(address: SocketAddr, due: Instant) -> Self {
-        let socket = Socket::new(Domain::IPV4, Type::STREAM.nonblocking(), None).expect("ulimit -n allows for all");
+        let socket = Socket::new(Domain::IPV4, Type::STREAM.nonblocking(), None)
+            .expect("ulimit -n is high enough for all listeners");
         let is_under_way =
             socket.connect(&address.into()).err().is_none_or(|e| e.raw_os_error() == Some(libc::EINPROGRESS));
         let socket = is_under_way.then_some(socket);

@@ -119,7 +119,7 @@ pub(crate) fn many(bench: &Bench, goals: &mut Goals) {
 /// Measures a surge of new listeners, as after the failure of another node.
 pub(crate) fn crowd(bench: &Bench, goals: &mut Goals) {
     table(
-        &format!("{} come within a second, while {} listen", CROWD.1, CROWD.0),
+        &format!("{} listeners connect within a second, while {} are connected", CROWD.1, CROWD.0),
         &["server", "first byte, s: p50", "p99", "processor µs each", "longest silence of the others, s", "MB", "lost"],
     );
     for (at, build) in bench.builds.iter().enumerate() {

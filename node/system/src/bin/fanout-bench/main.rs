@@ -4,7 +4,7 @@
 //! `fanout-bench [--against FOLDER] [--only PART] [--listeners N] [--seconds N]`. On loopback, every server's CPU time
 //! includes the receive path.
 
-#![allow(clippy::cast_precision_loss, reason = "figures for people")]
+#![allow(clippy::cast_precision_loss, reason = "approximate figures for display")]
 
 mod crowd;
 mod floor;

@@ -116,7 +116,7 @@ impl Running {
         });
         let login = ["/mount/username", "/password"].map(|field| made.pointer(field)?.as_str());
         let (path, mut source) = (format!("/_stream{MOUNT}"), Command::new(program("raw-source")));
-        source.arg("audio/mpeg").arg(sound).arg(&path).args(login.map(|text| text.expect("radioctl tells the login")));
+        source.arg("audio/mpeg").arg(sound).arg(&path).args(login.map(|text| text.expect("radioctl prints the login")));
         source.arg(format!("127.0.0.1:{}", node.server.port)).stdout(Stdio::null());
         node.children.push(source.spawn().expect("the source starts"));
         node.server.wait_for(&path, "200");
@@ -173,7 +173,7 @@ impl Drop for Running {
             // Use SIGTERM, because a killed node does not stop its Icecast.
             let ended = Command::new("kill").arg(child.id().to_string()).status().and_then(|_| child.wait());
             if let Err(error) = ended {
-                eprintln!("{} was not ended: {error}", self.server.name);
+                eprintln!("{} could not be stopped: {error}", self.server.name);
             }
         }
     }

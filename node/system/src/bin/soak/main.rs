@@ -48,13 +48,13 @@ async fn main() -> ExitCode {
         let log = std::fs::read_to_string(folder.path().join("node.log")).unwrap_or_default();
         let tail: Vec<_> = log.lines().rev().take(20).collect();
         tail.iter().rev().for_each(|line| eprintln!("{line}"));
-        eprintln!("soak: the node has ended");
+        eprintln!("soak: the node exited");
         return ExitCode::FAILURE;
     };
     drop(life);
     tokio::time::sleep(QUIET).await;
     let left = resident(&node);
-    println!("left alone for {QUIET:?}: {left:.1} MiB, {} files", open_files(node.pid()));
+    println!("idle for {QUIET:?}: {left:.1} MiB, {} files", open_files(node.pid()));
     let Some(verdict) = Verdict::of(&samples, left) else { return ExitCode::FAILURE };
     let Verdict { before, after, .. } = verdict;
     let word = verdict.complaint().unwrap_or("flat");
@@ -62,7 +62,7 @@ async fn main() -> ExitCode {
     if verdict.complaint().is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-#[allow(clippy::cast_precision_loss, reason = "figures for people")]
+#[allow(clippy::cast_precision_loss, reason = "approximate figures for display")]
 fn resident(node: &Node) -> f64 {
     resident_kib(node.pid()) as f64 / 1_024.0
 }
