@@ -1,4 +1,4 @@
-//! Reservations of this node's bandwidth. The arithmetic is in [`autoradio_policy::bandwidth`].
+//! Reservations of this node's bandwidth. The arithmetic is in [`autoradio_placement::bandwidth`].
 
 use std::{
     collections::BTreeMap,
@@ -15,10 +15,11 @@ use autoradio_placement::{
 use autoradio_stream::logs::{Burst, OnAir};
 use tokio::time::Instant;
 
-/// The burst of a listener in a crowd. It lasts until the next write, so it adds nothing to the listener's need.
+/// The burst that listeners get when many join at once. It only lasts until the next write, so it needs no extra
+/// bandwidth.
 pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
 
-/// This node's `--bwlimit`, and how much of it is needed. Cheap to clone.
+/// This node's `--bwlimit`, and how much of it is in use. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Bandwidth(Arc<Inner>);
 
@@ -29,7 +30,7 @@ struct Inner {
     ledger: Mutex<Ledger>,
 }
 
-/// One listener's bandwidth. Dropping it frees the bandwidth.
+/// Guard for one listener's bandwidth. Dropping it frees the bandwidth.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     bandwidth: Bandwidth,
@@ -38,13 +39,13 @@ pub(crate) struct Reservation {
 }
 
 impl Bandwidth {
-    /// Nothing is reserved yet.
+    /// Starts with no bandwidth reserved.
     #[must_use]
     pub fn new(limit: Limit) -> Self {
         Self(Arc::new(Inner { limit, started: Instant::now(), ledger: Mutex::default() }))
     }
 
-    /// Reserves bandwidth for a listener, also beyond the limit, and returns what room there was for it.
+    /// Reserves bandwidth for a listener, even beyond the limit. The returned [`Room`] says whether the listener fits.
     pub(crate) fn reserve(&self, on_air: &OnAir, view: &ClusterView, mount: &MountName) -> (Reservation, Room) {
         let bits_per_s = match reported_bits_per_s(view, mount) {
             // A source that has just connected is in no report yet.
@@ -67,8 +68,9 @@ impl Bandwidth {
         self.ledger().add_fetch(mount, (segment, group), bytes as u64 / SEGMENT_S, self.now_ms());
     }
 
-    /// Updates the need with the bit rates of this node's `mounts`, the local Icecast's listeners, and the rate at which audio is sent
-    /// to other nodes. Returns it in bytes per second. It is called for each load report.
+    /// Recomputes the needed bandwidth from the bit rates of this node's `mounts`, the local Icecast's listeners, and
+    /// the replication
+    /// traffic to other nodes. Returns it in bytes per second. Called for each load report.
     pub fn refresh(&self, on_air: &OnAir, mounts: &BTreeMap<MountName, MountLoad>, to_nodes_bytes_per_s: u64) -> u64 {
         let at_icecast = mounts.iter().filter(|(_, log)| log.listeners > 0).map(|(mount, log)| {
             u64::from(on_air.heard_beside(mount)).saturating_mul(listener_bytes_per_s(log.bitrate_bits_per_s))
@@ -83,12 +85,12 @@ impl Bandwidth {
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.0.ledger.lock().expect("nothing panics while it holds the ledger")
+        self.0.ledger.lock().expect("the bandwidth ledger lock is not poisoned")
     }
 }
 
 impl Reservation {
-    /// Whether the listener gets this burst. If not, it gets [`SHORT_BURST`].
+    /// Whether there is bandwidth for this burst. If not, the listener gets [`SHORT_BURST`].
     pub(crate) fn try_burst(&self, burst: Burst) -> bool {
         let (bandwidth, (least_us, least_bytes)) = (&self.bandwidth, burst.least(None));
         let bytes = (self.bytes_per_s.saturating_mul(least_us) / 1_000_000).max(least_bytes as u64);
@@ -103,3 +105,5 @@ impl Drop for Reservation {
         self.bandwidth.ledger().remove_listener(&self.mount);
     }
 }
+
+//~ on_air>logs

@@ -1,7 +1,9 @@
-//! Listeners and sources on their way from this process to the next one (`docs/design.md`, “Upgrades”).
+//! Hands listeners and sources over to the next process during an upgrade (`docs/architecture.md`).
 //!
-//! What is saved is read by another version. It is MessagePack with the names of fields, each mount and connection by itself: a new
-//! field needs `#[serde(default)]`, a renamed one `#[serde(alias)]`, and what cannot be read costs only its own connection.
+//! A different version reads the saved state. The format is MessagePack with field names, so a new field needs
+//! `#[serde(default)]`
+//! and a renamed one `#[serde(alias)]`. Each mount and connection is encoded separately, so an unreadable one does not
+//! affect the others.
 
 use std::{
     collections::BTreeMap,
@@ -22,25 +24,24 @@ use tokio_util::{
     task::{TaskTracker, task_tracker::TaskTrackerToken},
 };
 
-/// How long those who have just connected are given to get their page, or to become listeners and sources. All others are served
-/// meanwhile.
+/// How long requests in flight get to finish, or to become listeners or sources. Existing streams are served meanwhile.
 const OPENING_LIMIT: Duration = Duration::from_secs(2);
-/// How often that is looked at.
+/// How often the number of requests in flight is checked during that wait.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// How long listeners and sources are given to stand still: they only need a turn of the processor.
+/// How long listeners and sources get to park. Their tasks only need to be scheduled once.
 const PARK_LIMIT: Duration = Duration::from_secs(3);
-const UNPOISONED: &str = "nothing panics while it holds the list";
+const UNPOISONED: &str = "the handover locks are not poisoned";
 
-/// What a connection is.
+/// Whether a connection sends or receives audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
-    /// First, for where there is no room for all.
+    /// Sources sort first, so that they are kept if not all connections can be handed over.
     Source,
-    /// A listener.
+    /// A connection that receives a mount's stream.
     Listener,
 }
 
-/// What the next process needs to know of a connection.
+/// The saved state of one connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Connection {
     pub(crate) role: Role,
@@ -48,43 +49,43 @@ pub(crate) struct Connection {
     pub(crate) state: Bytes,
 }
 
-/// Listeners and sources, and the logs of their mounts.
+/// The state that is handed over: listeners, sources, and the logs of their mounts.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Saved {
-    /// The store's revision then: a catalog from before may lack their mounts.
+    /// The store's revision at the handover. An older catalog may lack the saved mounts.
     pub revision: Revision,
     pub(crate) mounts: BTreeMap<MountName, Bytes>,
     pub(crate) connections: Vec<Connection>,
-    /// In the order of the connections.
+    /// The connections' sockets, in the same order as `connections`.
     #[serde(skip)]
     pub sockets: Vec<OwnedFd>,
-    /// Where newcomers wait for the next process.
+    /// The listening sockets. New clients wait in their backlog until the next process accepts them.
     #[serde(skip)]
     pub listening: Vec<(SocketAddr, OwnedFd)>,
 }
 
 impl Saved {
-    /// How many of this kind there are.
+    /// The number of saved connections with this role.
     #[must_use]
     pub fn count(&self, role: Role) -> usize {
         self.connections.iter().filter(|connection| connection.role == role).count()
     }
 }
 
-/// A connection that stands still.
+/// A connection whose task has stopped for the handover.
 pub(crate) struct Parked {
     pub(crate) connection: Connection,
     pub(crate) socket: OwnedFd,
-    /// Chunks are kept only while somebody listens.
+    /// Keeps the mount's chunks, which are dropped when it has no listeners.
     pub(crate) _listening: Option<Listening>,
 }
 
-/// Brings this node's connections to a standstill, and collects them.
+/// Pauses this node's connections and collects them for the next process.
 #[derive(Default)]
 pub struct Handover {
-    /// Nobody is accepted any more: newcomers wait in the backlog.
+    /// Cancelled when the node stops accepting connections. New clients wait in the backlog.
     pub(crate) closed: CancellationToken,
-    /// Listeners and sources are to park.
+    /// Cancelled when listeners and sources must park.
     pub frozen: CancellationToken,
     requests: TaskTracker,
     streams: TaskTracker,
@@ -103,7 +104,7 @@ impl Handover {
         self.streams.token()
     }
 
-    /// Does something, unless or until the hand-over begins.
+    /// Runs `work` until it completes or the handover begins.
     pub async fn until_begun(&self, work: impl Future<Output = ()>) {
         self.closed.run_until_cancelled(work).await;
     }
@@ -112,7 +113,9 @@ impl Handover {
     pub(crate) fn keep_open(&self, listener: &TcpListener) {
         match listener.local_addr().and_then(|address| Ok((address, listener.as_fd().try_clone_to_owned()?))) {
             Ok(socket) => self.listening.lock().expect(UNPOISONED).push(socket),
-            Err(error) => tracing::warn!(%error, "a port is closed until the next process opens it"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot hand over a listening socket; its port is closed until the next process opens it")
+            }
         }
     }
 
@@ -120,10 +123,10 @@ impl Handover {
         self.parked.lock().expect(UNPOISONED).push(parked);
     }
 
-    /// Takes listeners and sources away from this node, which has to stop then.
+    /// Parks and saves all listeners and sources. The node must stop afterwards.
     ///
     /// # Errors
-    /// Their mounts could not be written down.
+    /// A mount's state could not be serialized.
     pub async fn collect(&self, on_air: OnAir, catalog: impl FnOnce() -> Catalog) -> io::Result<Saved> {
         self.closed.cancel();
         let deadline = Instant::now() + OPENING_LIMIT;
@@ -135,7 +138,7 @@ impl Handover {
         if timeout(PARK_LIMIT, self.streams.wait()).await.is_err() {
             tracing::warn!(
                 connections = self.streams.len(),
-                "some did not stand still in {PARK_LIMIT:?}, and are ended"
+                "some connections did not pause for the handover within {PARK_LIMIT:?} and will be closed"
             );
         }
         let (parked, revision) = (std::mem::take(&mut *self.parked.lock().expect(UNPOISONED)), catalog().revision);
@@ -156,18 +159,20 @@ fn save(mut parked: Vec<Parked>, on_air: &OnAir, revision: Revision) -> io::Resu
     Ok(Saved { revision, mounts, connections, sockets, listening: Vec::new() })
 }
 
-/// Writes something down for the next process.
+/// Serializes a value for the next process.
 ///
 /// # Errors
-/// It is no plain data.
+/// The value cannot be represented in MessagePack.
 pub fn encode(value: &impl Serialize) -> io::Result<Bytes> {
     rmp_serde::to_vec_named(value).map(Bytes::from).map_err(io::Error::other)
 }
 
-/// Reads what the process before wrote down.
+/// Deserializes a value that the previous process saved.
 ///
 /// # Errors
-/// Its version wrote something else.
+/// The previous version used an incompatible format.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     rmp_serde::from_slice(bytes).map_err(io::Error::other)
 }
+
+//~ OPENING_LIMIT>REQUEST_DRAIN_TIMEOUT LOOK_EVERY>POLL_INTERVAL PARK_LIMIT>PARK_TIMEOUT Saved>HandoverState Parked>ParkedConnection on_air>logs

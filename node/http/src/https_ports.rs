@@ -1,27 +1,27 @@
-//! Whether this node's ports for HTTPS are open.
+//! Tracks whether this node's HTTPS ports are open.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use autoradio_watched::Watched;
 use tokio::sync::watch;
 
-/// For each address that was tried: its port, or why it is closed. Clones are one.
+/// For each HTTPS listen address, the bound port or the reason why binding failed. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct HttpsPorts(watch::Sender<BTreeMap<SocketAddr, Result<u16, String>>>);
 
 impl HttpsPorts {
-    /// Whether that is news.
+    /// Records the state of an address. Returns whether it changed.
     pub(crate) fn set(&self, address: SocketAddr, state: Result<u16, String>) -> bool {
         self.0.send_if_modified(|all| all.insert(address, state.clone()) != Some(state))
     }
 
-    /// One that is open.
+    /// The first open HTTPS port, if any.
     #[must_use]
     pub fn open(&self) -> Option<u16> {
         self.0.value().into_values().find_map(Result::ok)
     }
 
-    /// Why one is closed.
+    /// The error of the first address that could not be bound, if any.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         self.0.value().into_values().find_map(Result::err)

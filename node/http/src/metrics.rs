@@ -8,11 +8,11 @@ use prometheus_client::{
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
 pub struct Metrics {
-    /// Listeners now.
+    /// Listeners currently connected.
     pub listeners: Gauge,
-    /// Listeners let in since start.
+    /// Listeners admitted since the node started.
     pub listeners_total: Counter,
-    /// Times that a listener fell so far behind that it missed sound, or was dropped.
+    /// Times that a listener fell so far behind that it missed audio or was disconnected.
     pub slow_listeners_total: Counter,
     /// Sources accepted.
     pub sources_total: Counter,
@@ -25,18 +25,18 @@ impl Metrics {
     pub fn register(&self, registry: &mut Registry) {
         // prometheus-client adds `_total` itself.
         for (name, help, counter) in [
-            ("listeners_admitted", "Listeners let in", &self.listeners_total),
-            ("slow_listeners", "Times that a listener fell behind and missed sound", &self.slow_listeners_total),
+            ("listeners_admitted", "Listeners admitted", &self.listeners_total),
+            ("slow_listeners", "Times that a listener fell behind and missed audio", &self.slow_listeners_total),
             ("sources", "Sources accepted", &self.sources_total),
             ("sources_refused", "Source requests refused", &self.sources_refused_total),
         ] {
             registry.register(name, help, counter.clone());
         }
-        registry.register("listeners", "Listeners now", self.listeners.clone());
+        registry.register("listeners", "Listeners currently connected", self.listeners.clone());
     }
 }
 
-/// Counts a listener for as long as it lives.
+/// Guard that counts a listener in the `listeners` gauge until it is dropped.
 pub(crate) struct Counted(Gauge);
 
 impl Counted {
@@ -52,3 +52,5 @@ impl Drop for Counted {
         self.0.dec();
     }
 }
+
+//~ Counted>ListenerGaugeGuard

@@ -1,4 +1,4 @@
-//! `/status.json` (ours) and `/status-json.xsl` (in Icecast's form, with the cluster's totals).
+//! Renders `/status.json` (our format) and `/status-json.xsl` (Icecast's format, with totals for the cluster).
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use autoradio_text::Title;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-/// The cluster as programs read it. Names are stable within an `apiVersion`; new ones may be added.
+/// The body of `/status.json`. Field names are stable within an `apiVersion`, but new fields may be added.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Status {
-    /// `v1`
+    /// The format version, currently `v1`.
     #[serde(rename = "apiVersion")]
     pub api_version: &'static str,
-    /// The whole.
+    /// Cluster-wide health and totals.
     pub cluster: ClusterStatus,
     /// Nodes in order of name.
     pub nodes: Vec<NodeStatus>,
@@ -31,72 +31,72 @@ pub struct Status {
     pub mounts: Vec<MountStatus>,
 }
 
-/// The whole cluster.
+/// The health and totals of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ClusterStatus {
     /// `healthy`, `degraded` or `unavailable`.
     pub health: HealthWord,
-    /// What is wrong, and what to do.
+    /// Current problems, each with advice on how to fix it.
     pub problems: Vec<String>,
     /// The store's revision.
     pub revision: i64,
-    /// The leader's name, where known.
+    /// The leader's name, if known.
     pub leader: Option<String>,
-    /// Whether a majority is in reach.
+    /// Whether a majority of voters is reachable.
     pub has_quorum: bool,
-    /// How many voters there are.
+    /// The number of voters.
     pub voters: usize,
-    /// How many must be in reach.
+    /// The number of voters that form a majority.
     pub quorum: usize,
-    /// How many more may be lost.
+    /// How many more voters can fail before the majority is lost.
     pub can_lose: usize,
-    /// What works, and what does not, while there is no majority.
+    /// Describes what keeps working, and what does not, if the majority is lost.
     pub without_majority: String,
-    /// Listeners on all nodes that live.
+    /// Total listeners on all nodes that are alive.
     pub listeners: u64,
-    /// Sent to listeners by all nodes that live, in bits a second.
+    /// Total rate sent to listeners by all nodes that are alive, in bits per second.
     pub sent_bits_per_s: u64,
 }
 
-/// A node.
+/// The status of one node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeStatus {
-    /// Its id in hex.
+    /// The node's id in hex.
     pub id: String,
-    /// Its name, or its id while it has none.
+    /// The node's name, or its id if it has no name yet.
     pub name: String,
     /// `leader`, `voter` or `learner`.
     pub role: &'static str,
-    /// `ok`, or why it gets no new listeners.
+    /// `ok`, or the reason why the node gets no new listeners.
     pub state: String,
-    /// Whether it was heard lately.
+    /// Whether a load report arrived from the node recently.
     pub is_alive: bool,
-    /// Milliseconds since it was heard; `null`: never.
+    /// Milliseconds since the node's last load report, or `null` if none has arrived.
     pub heard_age_ms: Option<u64>,
-    /// Its program's version.
+    /// The node's autoradio version.
     pub version: String,
-    /// How long it has run, in seconds.
+    /// The node's uptime in seconds.
     pub uptime_s: u64,
-    /// Listeners.
+    /// The number of listeners on the node.
     pub listeners: u32,
-    /// Its bound of listeners; 0 for none.
+    /// The node's listener limit, or 0 for no limit.
     pub max_clients: u32,
-    /// Sent to listeners, in bits a second.
+    /// The rate sent to listeners, in bits per second.
     pub sent_bits_per_s: u64,
-    /// Its bandwidth in bits a second; 0 for unknown.
+    /// The node's bandwidth limit in bits per second, or 0 if unknown.
     pub bandwidth_bits_per_s: u64,
-    /// State of its Icecast.
+    /// The state of the node's local Icecast.
     pub icecast: String,
-    /// Nodes that do not reach its port for other nodes.
+    /// The nodes that cannot reach this node's peer port.
     pub unreached_by: Vec<String>,
 }
 
-/// A mount.
+/// The status of one mount.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MountStatus {
-    /// Its name.
+    /// The mount's name.
     pub name: String,
-    /// `on_air` (frames come in), `held` (a source is connected, or listeners wait for one) or `silent`.
+    /// `on_air` (frames are arriving), `held` (a source is connected, or listeners are waiting for one) or `silent`.
     pub state: &'static str,
     /// What listeners hear, since when, and why.
     pub playing: Playing,
@@ -104,26 +104,26 @@ pub struct MountStatus {
     pub origin: Option<String>,
     /// The epoch of the claim.
     pub epoch: Option<u64>,
-    /// Who sends: address and program.
+    /// The source's address and user agent.
     pub source: Option<String>,
     /// The stream's MIME type.
     pub content_type: Option<String>,
-    /// What the parser found.
+    /// The audio format that the parser detected.
     pub codec: String,
-    /// Measured bit rate, in bits a second.
+    /// Measured bit rate, in bits per second.
     pub bitrate_bits_per_s: u64,
     /// Listeners on all nodes.
     pub listeners: u64,
-    /// The title now.
+    /// The current title.
     pub title: Title,
-    /// Why its last source was refused, if that was lately.
+    /// Why a source was refused, if that happened recently.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// The nodes that hold its log.
+    /// The nodes that hold the mount's log.
     pub holders: Vec<String>,
 }
 
-/// Makes the status of a view.
+/// Builds the status from a cluster view.
 #[must_use]
 pub fn status(view: &ClusterView) -> Status {
     let (health, logs, closed) = (health(view), Logs::of(view), closed(view));
@@ -147,10 +147,10 @@ pub fn status(view: &ClusterView) -> Status {
     Status { api_version: "v1", cluster, nodes, mounts }
 }
 
-/// `/status.json`, with a line end.
+/// Renders `/status.json`, with a trailing newline.
 #[must_use]
 pub fn status_json(view: &ClusterView) -> String {
-    let mut text = serde_json::to_string_pretty(&status(view)).expect("only texts, numbers and lists are in it");
+    let mut text = serde_json::to_string_pretty(&status(view)).expect("the status always serializes to JSON");
     text.push('\n');
     text
 }
@@ -181,7 +181,7 @@ fn node_status(view: &ClusterView, closed: &[Closed], id: NodeId) -> NodeStatus 
     }
 }
 
-/// The names of the nodes that do not reach a node's port for other nodes.
+/// The names of the nodes that cannot reach the peer port of node `id`.
 #[must_use]
 pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<String> {
     let to = closed.iter().find(|closed| closed.node == id).map_or(&[][..], |closed| &closed.to);
@@ -191,7 +191,7 @@ pub fn unreached_by(view: &ClusterView, closed: &[Closed], id: NodeId) -> Vec<St
 pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountName, settings: &Mount) -> MountStatus {
     let claim = view.catalog.origins.get(mount);
     let held = || logs.of_mount(mount).iter().copied();
-    // The origin knows best; else whoever has most.
+    // Prefer the origin's log, or else the longest one.
     let at_origin = claim.and_then(|c| logs.on(mount, c.origin.node));
     let best = at_origin.or_else(|| held().map(|(_, log)| log).max_by_key(|log| (log.epoch, log.seq)));
     let state = match (claim, best) {
@@ -218,12 +218,12 @@ pub(crate) fn mount_status(view: &ClusterView, logs: &Logs<'_>, mount: &MountNam
     }
 }
 
-/// What Icecast's status says of the server.
+/// The server details shown in `/status-json.xsl`.
 #[derive(Clone, Copy, Debug)]
 pub struct IcecastServer<'a> {
-    /// Whom to write to.
+    /// The administrator's contact address.
     pub admin: &'a str,
-    /// Where it is.
+    /// The server's location, as free text.
     pub location: &'a str,
     /// Program and version.
     pub server_id: &'a str,
@@ -231,28 +231,31 @@ pub struct IcecastServer<'a> {
     pub start_iso8601: &'a str,
 }
 
-/// Stands for the host while nobody has asked: texts from outside are written without control characters, so that it is
-/// nothing else.
+/// Placeholder for the requested host. It cannot occur elsewhere in the page, because control characters are removed
+/// from
+/// all untrusted text.
 const HOST: &str = "\u{1}\u{1}";
 
-/// [`HOST`] as JSON has it.
+/// [`HOST`] after JSON escaping.
 const HOST_IN_JSON: &str = r"\u0001\u0001";
 
-/// `/status-json.xsl`, for whoever asks: each calls the server by another name, and only that is put in anew.
+/// A rendered `/status-json.xsl` with a placeholder for the host, so that one rendering serves requests for any host
+/// name.
 #[derive(Clone, Debug)]
 pub struct IcecastStatus(String);
 
 impl IcecastStatus {
-    /// The page for who calls the server `host` (with its port, where it has one): letters, digits, and what else is in
-    /// addresses.
+    /// The page for a request to `host`, which may include a port. `host` is not escaped, so the caller must have
+    /// validated it.
     #[must_use]
     pub fn for_host(&self, scheme: &str, host: &str) -> String {
         self.0.replace(&format!("http://{HOST_IN_JSON}"), &format!("{scheme}://{host}")).replace(HOST_IN_JSON, host)
     }
 }
 
-/// `/status-json.xsl`: `source` is an object for one mount on air, a list for several, and absent for none, as
-/// programs that read Icecast's know it. Only what is known is written: no peaks, no starting times.
+/// Renders `/status-json.xsl`. As in Icecast, `source` is an object for one mount on air, an array for several, and
+/// absent for none.
+/// Listener peaks and stream start times are omitted, because the view does not have them.
 #[must_use]
 pub fn icecast_status_json(view: &ClusterView, server: &IcecastServer<'_>) -> IcecastStatus {
     let logs = Logs::of(view);
@@ -308,3 +311,5 @@ fn icecast_source(view: &ClusterView, name: &MountName, mount: &Arc<Mount>, stat
 
 #[cfg(test)]
 mod tests;
+
+//~ said>announced heard>report living>alive_nodes

@@ -1,4 +1,4 @@
-//! Tells the nodes that count HLS listeners what was fetched here.
+//! Reports this node's segment fetches to the nodes that count the HLS listeners.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -13,14 +13,14 @@ use tokio::{
 
 use crate::{context::Context, hls::rules::CountingNodes, metrics::Counted};
 
-/// As often as loads are reported.
+/// Matches the interval of load reports.
 const EVERY: Duration = Duration::from_secs(1);
-/// What a node does not take in this time is not told again: the listener's next fetch is.
+/// A report that times out is not retried, because the listener's next fetch is reported anyway.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-/// Fetches in one message: under a megabyte.
+/// Maximum number of fetches per message, which keeps it under a megabyte.
 const FETCHES_MAX: usize = 1_000;
 
-/// Never returns.
+/// Sends the pending fetches to their counting nodes once per interval. Never returns.
 pub(crate) async fn keep(ctx: &Context) {
     loop {
         sleep(EVERY).await;
@@ -47,12 +47,12 @@ pub(crate) async fn keep(ctx: &Context) {
     }
 }
 
-/// Takes in what was fetched at any node by households that this one counts.
+/// Records fetches, served by any node, of client groups that this node counts.
 pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     let catalog = ctx.raft.catalog();
     for fetch in fetches.into_iter().filter(|_| catalog.mounts.contains_key(mount)) {
         ctx.hls.count(mount, fetch, |ip, user_agent| {
-            // A request costs less than a connection: one address must not have more listeners by it.
+            // Requests are cheaper than connections, so apply the same per-address listener limit as for streams.
             let place = ctx.listener_places.take(ip).ok()?;
             let visit = Visit::of_many_requests(&ctx.reporter, ip, user_agent).listens(mount, false);
             Some(Box::new((place, ctx.on_air.listen(mount, &catalog), Counted::new(&ctx.metrics), visit)))
@@ -60,12 +60,12 @@ pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     }
 }
 
-/// Whether a household listens already, at whichever node.
+/// Whether any node already counts a listener in this client group.
 pub(crate) async fn is_counted(ctx: &Context, mount: &MountName, household: u64) -> bool {
     let counting_node = CountingNodes::of(&ctx.view.now()).node_for(household);
     match counting_node {
         node if node == ctx.raft.node_id() => ctx.hls.counts(mount, household),
-        // Where nobody can say, who may be listening is not cut off.
+        // If the counting node does not respond, assume yes, so that existing listeners are not cut off.
         node => ask(ctx, node, mount, Action::Counts(household)).await.is_none_or(|reply| reply.affected > 0),
     }
 }
@@ -75,7 +75,9 @@ async fn ask(ctx: &Context, node: NodeId, mount: &MountName, action: Action) -> 
     let mut client = ctx.peers.client_on(node, Lane::Data).ok()?;
     let answer = timeout(ctx.peers.request_timeout(node, ANSWER_LIMIT), client.listeners(request)).await.ok()?;
     answer
-        .inspect_err(|status| tracing::debug!(%mount, %status, "a node that counts listeners does not answer"))
+        .inspect_err(|status| tracing::debug!(%mount, %status, "request to the node that counts HLS listeners failed"))
         .ok()
         .map(tonic::Response::into_inner)
 }
+
+//~ EVERY>REPORT_INTERVAL ANSWER_LIMIT>REQUEST_TIMEOUT keep>run some>batch place>permit ask>send_request answer>response household>group

@@ -1,4 +1,5 @@
-//! What this node knows of HLS listeners: who fetches here, who was kicked, and whom it counts (`policy/hls/audience.rs`).
+//! This node's HLS listener state: admitted and kicked client groups, and the listeners that it counts (see
+//! `rules/audience.rs`).
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -20,21 +21,22 @@ use crate::{
     hls::rules::{Seats, household_of},
 };
 
-/// Who has fetched nothing for so long has gone: his player has run dry.
+/// A listener that has fetched nothing for this long has left, because its player's buffer would be empty by then.
 const GONE_AFTER: Duration = Duration::from_secs(3 * SEGMENT_S);
-/// A player fetches its first segment right after its first playlist. One that has not in this time only reads playlists.
+/// A player fetches its first segment right after its first playlist. A client that takes longer is only polling
+/// playlists.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(SEGMENT_S);
-/// Players try again for half a minute when they are refused, then give up.
+/// How long a kicked client group is refused. Players retry for half a minute before they give up.
 const KICKED_FOR: Duration = Duration::from_secs(60);
-/// A window that nobody looks at is kept so long.
+/// How long an unused segment window is kept.
 const WINDOW_IDLE_MAX: Duration = Duration::from_secs(60);
-/// Households, listeners, kicks, and fetches that wait to be told: each five times what a node is made for.
+/// Size limit for each table (client groups, listeners, kicks, unreported fetches): five times a node's design load.
 const ENTRIES_MAX: usize = 100_000;
 
-/// A mount, and a household's or a listener's id.
+/// A mount, and the id of a client group or listener.
 type Key = (MountName, u64);
 
-/// HLS's listeners, and the windows that they look at. Cheap to clone.
+/// This node's HLS listeners and the segment windows that serve them. Cheap to clone.
 #[derive(Clone)]
 pub struct HlsListeners {
     tables: Arc<Mutex<Tables>>,
@@ -50,26 +52,26 @@ impl Default for HlsListeners {
 #[derive(Default)]
 struct Tables {
     windows: BTreeMap<MountName, (Instant, Arc<Window>)>,
-    /// Households that were let in here, with their last request.
+    /// Client groups admitted on this node, with the time of their last request.
     admitted: HashMap<Key, Instant>,
-    /// Those of them that have fetched no segment here yet.
+    /// Admitted groups that have not fetched a segment from this node yet.
     arrivals: HashMap<Key, Arrival>,
     kicked: HashMap<Key, Instant>,
-    /// What was fetched here since those who count were told last.
+    /// Fetches that have not been reported to their counting nodes yet.
     untold: Vec<(MountName, Fetch)>,
-    /// Of the households that this node counts.
+    /// Recent fetch counts of the client groups that this node counts.
     seats: HashMap<Key, Seats>,
     counted: BTreeMap<Key, Counted>,
 }
 
-/// Holds a new player's bandwidth until its fetches show it.
+/// Reserves a new player's bandwidth until its segment fetches are counted instead.
 struct Arrival {
     since: Instant,
     _bandwidth: Reservation,
     _slot: Share,
 }
 
-/// A listener who is in this node's numbers and events for as long as this lives.
+/// A listener that this node counts. Dropping it removes the listener from the metrics and reports its departure.
 struct Counted {
     ip: IpAddr,
     user_agent: String,
@@ -80,10 +82,10 @@ struct Counted {
 
 impl HlsListeners {
     fn lock(&self) -> MutexGuard<'_, Tables> {
-        self.tables.lock().expect("nothing panics while it holds the listeners")
+        self.tables.lock().expect("the HLS listener lock is not poisoned")
     }
 
-    /// The window of a mount, made if need be.
+    /// Returns a mount's segment window, creating it if needed.
     pub(crate) fn window(&self, on_air: &OnAir, catalog: &Catalog, mount: &MountName) -> Arc<Window> {
         let known = self.lock().windows.get_mut(mount).map(|(used, window)| {
             *used = Instant::now();
@@ -100,7 +102,7 @@ impl HlsListeners {
         self.lock().kicked.contains_key(&(mount.clone(), household))
     }
 
-    /// Whether a household was let in here lately; if so, it stays let in.
+    /// Whether a client group was admitted here recently. If so, its admission is extended.
     pub(crate) fn returns(&self, mount: &MountName, household: u64) -> bool {
         self.lock().admitted.get_mut(&(mount.clone(), household)).map(|last| *last = Instant::now()).is_some()
     }
@@ -116,7 +118,7 @@ impl HlsListeners {
         }
     }
 
-    /// Frees the bandwidth that [`Self::admit`] holds for a household.
+    /// Frees the bandwidth that [`Self::admit`] reserved for a client group.
     pub(crate) fn end_arrival(&self, mount: &MountName, household: u64) {
         let mut tables = self.lock();
         if !tables.arrivals.is_empty() {
@@ -124,12 +126,12 @@ impl HlsListeners {
         }
     }
 
-    /// Whether bandwidth is held for more than a few new households of this address.
+    /// Whether bandwidth is reserved for more than a few new client groups from this address.
     pub(crate) fn has_many_arrivals(&self, ip: IpAddr) -> bool {
         self.arrival_slots.has_many(ip)
     }
 
-    /// A segment was served.
+    /// Queues a served segment for the next report to the counting node.
     pub(crate) fn fetched(&self, mount: &MountName, fetch: Fetch) {
         let mut tables = self.lock();
         if tables.untold.len() < ENTRIES_MAX {
@@ -141,8 +143,9 @@ impl HlsListeners {
         std::mem::take(&mut self.lock().untold)
     }
 
-    /// Takes in what a household fetched that this node counts. Of a new listener, `guards` makes what is kept until he has gone;
-    /// without them he is not counted.
+    /// Records a fetch by a client group that this node counts. For a new listener, `guards` creates the guards that
+    /// are held until the
+    /// listener leaves. If `guards` returns `None`, the listener is not counted.
     pub(crate) fn count(
         &self,
         mount: &MountName,
@@ -157,12 +160,12 @@ impl HlsListeners {
         let _former = self.lock().counted.insert(key, counted);
     }
 
-    /// Whether this node counts a listener of this household.
+    /// Whether this node counts a listener in this client group.
     pub(crate) fn counts(&self, mount: &MountName, household: u64) -> bool {
         self.lock().seats.contains_key(&(mount.clone(), household))
     }
 
-    /// Adds those who are counted here to a page of listeners with larger ids than `after`.
+    /// Merges the listeners counted here into `page`, which lists ids greater than `after`.
     pub(crate) fn add_to_page(&self, mount: &MountName, after: u64, page: &mut ListenersReply) {
         let info = |((_, id), it): (&Key, &Counted)| ListenerInfo {
             id: *id,
@@ -177,7 +180,8 @@ impl HlsListeners {
         page.more = page.listeners.len() == PAGE;
     }
 
-    /// Refuses a listener's household for a while; all nodes are told so. Whether he was counted here.
+    /// Refuses a listener's client group for [`KICK_DURATION`]. Called on every node. Returns whether this node counts
+    /// the listener.
     pub(crate) fn kick(&self, mount: &MountName, id: u64) -> bool {
         let mut tables = self.lock();
         if tables.kicked.len() < ENTRIES_MAX {
@@ -186,16 +190,17 @@ impl HlsListeners {
         tables.counted.contains_key(&(mount.clone(), id))
     }
 
-    /// Forgets who has gone, was kicked, or is another node's to count now.
+    /// Removes expired entries, and listeners that have left, were kicked, or are now counted by another node.
     pub(crate) fn sweep(&self, is_ours: impl Fn(u64) -> bool) {
         let gone = self.lock().sweep(Instant::now(), is_ours);
-        // Their ends are announced, which is not for under a lock.
+        // Dropping a listener emits an event, which must happen outside the lock.
         drop(gone);
     }
 }
 
 impl Tables {
-    /// Takes note of a household's fetch; the listener whose it was, if he is to be counted from now on.
+    /// Records a client group's fetch. Returns the listener's key if the fetch reveals a new listener that should be
+    /// counted.
     fn newcomer(&mut self, household: Key, segment: u64, now: Instant) -> Option<Key> {
         let is_full = self.counted.len().max(self.seats.len()) >= ENTRIES_MAX;
         if self.kicked.contains_key(&household) || (is_full && !self.seats.contains_key(&household)) {
@@ -226,3 +231,5 @@ impl Tables {
         gone
     }
 }
+
+//~ GONE_AFTER>LISTENER_TIMEOUT KICKED_FOR>KICK_DURATION WINDOW_IDLE_MAX>WINDOW_IDLE_TIMEOUT untold>unreported take_untold>take_unreported seats>fetch_counts Counted>CountedListener returns>renew_admission fetched>queue_fetch newcomer>record_fetch household>group on_air>logs

@@ -1,4 +1,4 @@
-//! HLS's tasks: listeners are counted over the cluster, and mounts get their siblings in AAC.
+//! HLS: the request handler, and the tasks that count listeners across the cluster and maintain mounts' AAC siblings.
 
 mod counting;
 pub(crate) mod handler;
@@ -10,9 +10,9 @@ pub(crate) use counting::{count, is_counted};
 
 use crate::context::Context;
 
-/// Runs them until the node stops.
+/// Starts the HLS background tasks, which run until the node stops.
 pub(crate) fn start(ctx: &Context) {
-    ctx.lasting.keep("the keeper of HLS", ctx.clone(), |ctx, stop| {
+    ctx.lasting.keep("HLS tasks", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
             stop.run_until_cancelled(async { tokio::join!(counting::keep(ctx), siblings::keep(ctx)) }).await;
         })

@@ -1,4 +1,4 @@
-//! HLS in a cluster: what its paths name, whose sound a mount's playlist has, and when a segment may be listed.
+//! Pure HLS rules: URL paths, listener counting, and AAC siblings.
 
 mod audience;
 mod sibling;
@@ -12,10 +12,10 @@ use autoradio_icy::paths::HLS_FOLDER;
 use autoradio_icy::paths::url_path;
 use autoradio_machine::MountName;
 
-/// What a mount's name is followed by, for its playlist and for the folder of all else.
+/// The suffix that turns a mount's name into the path of its playlist.
 const PLAYLIST: &str = ".m3u8";
 
-/// What a request is for.
+/// The HLS resource that a request path names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// `/PATH.m3u8`
@@ -28,7 +28,7 @@ pub enum Resource {
     Init(u32),
 }
 
-/// The mount and what of it a path names, if it is one of HLS.
+/// Parses an HLS path into its mount and resource. Returns `None` for any other path.
 #[must_use]
 pub fn resource(path: &str) -> Option<(MountName, Resource)> {
     let in_folder = || {
@@ -45,9 +45,11 @@ pub fn resource(path: &str) -> Option<(MountName, Resource)> {
     Some((MountName::parse(mount).ok()?, resource))
 }
 
-/// A variant's playlist, relative to the playlist of `mount`'s variants.
+/// The URI of a variant's playlist, relative to `mount`'s multivariant playlist.
 #[must_use]
 pub fn variant_uri(mount: &MountName, variant: &MountName) -> String {
     let up = vec![".."; mount.as_str().matches('/').count()].join("/");
     format!("{up}{}{PLAYLIST}", url_path(variant))
 }
+
+//~ PLAYLIST>PLAYLIST_SUFFIX

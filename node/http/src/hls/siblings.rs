@@ -1,4 +1,5 @@
-//! On the leader, makes the siblings in AAC that mounts want, and deletes those that they want no more.
+//! Runs on the leader. Creates the AAC siblings of mounts with `--hls-aac`, and deletes those that are no longer
+//! needed.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::{
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Never returns.
+/// Reconciles the siblings whenever the mounts have changed. Never returns.
 pub(crate) async fn keep(ctx: &Context) {
     let mut settled = Mounts::new();
     loop {
@@ -32,7 +33,7 @@ pub(crate) async fn keep(ctx: &Context) {
         }
         for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {
-                tracing::info!(%error, "a mount's sibling in AAC is left for later");
+                tracing::info!(%error, "cannot create or delete a mount's AAC sibling; will retry");
                 // A refusal concerns this mount only.
                 if error.refusal().is_none() {
                     break;
@@ -42,7 +43,7 @@ pub(crate) async fn keep(ctx: &Context) {
     }
 }
 
-/// Does nothing where somebody has written that mount since.
+/// Builds a transaction that applies the change only if the sibling's key is unmodified since the catalog's revision.
 fn command(catalog: &Catalog, change: SiblingChange) -> Command {
     let (key, op) = match change {
         SiblingChange::Create(name, mount) => {
@@ -56,3 +57,5 @@ fn command(catalog: &Catalog, change: SiblingChange) -> Command {
     let unchanged = Compare { key, range_end: Bytes::new(), result: CompareResult::Less, target };
     Command::Txn(TxnRequest { compare: vec![unchanged], success: vec![op], failure: Vec::new() })
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL keep>run

@@ -1,4 +1,4 @@
-//! What stations' panels read: Icecast's and SHOUTcast's pages, with the figures of the whole cluster.
+//! Renders Icecast's and SHOUTcast's admin pages for station panels, with figures for the whole cluster.
 
 pub mod icecast;
 pub mod shoutcast;
@@ -9,40 +9,41 @@ use autoradio_placement::{ClusterView, log_holders::Logs};
 
 use crate::status_json::{MountStatus, mount_status};
 
-/// The name that many panels log in with, whatever they are told.
+/// The user name that many panels log in with, regardless of their configuration.
 pub const ADMIN: &str = "admin";
-/// What the server calls itself.
+/// The server name and version shown on the pages.
 const SERVER_ID: &str = concat!("autoradio ", env!("CARGO_PKG_VERSION"));
 
-/// Somebody who listens, at any node.
+/// A listener on any node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listener {
-    /// What it can be disconnected by.
+    /// The id with which a panel can disconnect the listener.
     pub id: u64,
-    /// Its address.
+    /// The listener's IP address.
     pub ip: String,
-    /// Its program.
+    /// The listener's `User-Agent`.
     pub user_agent: String,
-    /// For how long it has listened.
+    /// Time since the listener connected, in seconds.
     pub connected_s: u64,
 }
 
-/// A mount as panels see it.
+/// The data that the admin pages show for one mount.
 #[derive(Clone, Debug)]
 pub struct Station<'a> {
     name: &'a MountName,
     mount: &'a Mount,
-    /// While it is on air.
+    /// `None` while the mount has no source.
     origin: Option<&'a Origin>,
     status: MountStatus,
     peak: u64,
-    /// How many may listen.
+    /// The maximum number of listeners.
     capacity: u64,
     connected_s: u64,
 }
 
 impl<'a> Station<'a> {
-    /// A mount of the view, which had `peak` listeners at most; `None` where there is no such mount.
+    /// Collects a mount's data from the view. `peak` is its peak listener count so far. Returns `None` if the mount
+    /// does not exist.
     #[must_use]
     pub fn of(view: &'a ClusterView, logs: &Logs<'_>, name: &'a MountName, peak: u64, now_ms: u64) -> Option<Self> {
         let mount = view.catalog.mounts.get(name)?;
@@ -55,16 +56,16 @@ impl<'a> Station<'a> {
         Some(Self { name, mount, origin, status, peak, capacity, connected_s })
     }
 
-    /// The title now; empty off the air.
+    /// The current title, or an empty string if the mount has no source.
     #[must_use]
     pub fn title(&self) -> &str {
         self.origin.map_or("", |_| self.status.title.text())
     }
 
-    /// Why its listeners cannot go on with another mount, if that is so.
+    /// The reason why this mount's listeners cannot be moved to `other`, or `None` if they can.
     #[must_use]
     pub fn cannot_move_to(&self, other: &Self) -> Option<String> {
-        // Without the bit rate, which may change at any frame.
+        // Compare formats without the bit rate, which may change at any frame.
         let format = |station: &Self| {
             station
                 .status
@@ -82,16 +83,16 @@ impl<'a> Station<'a> {
         } else if other.origin.is_none() {
             Some("Destination not running".into())
         } else if ["webm", "matroska"].iter().any(|kind| other.content_type().contains(kind)) {
-            Some("players cannot go on with another stream of WebM; make it a fallback instead".into())
+            Some("players cannot switch to another WebM stream; make it a fallback instead".into())
         } else if own != its && !own.is_empty() && !its.is_empty() {
-            Some(format!("players cannot go on from {own} to {its}"))
+            Some(format!("players cannot switch from {own} to {its}"))
         } else {
             let is_full = self.status.listeners + other.status.listeners > other.capacity;
             is_full.then(|| format!("{} may have only {} listeners", other.name, other.capacity))
         }
     }
 
-    /// What the source says of itself, else what is `set` for the mount.
+    /// The source's `ice-*` value for `key`, or else the value `configured` in the mount's settings.
     fn said(&self, key: &str, set: &'a Option<String>) -> &'a str {
         let said = self.origin.and_then(|origin| origin.ice.get(key)).filter(|said| !said.is_empty());
         said.or(set.as_ref()).map_or("", String::as_str)
@@ -105,7 +106,7 @@ impl<'a> Station<'a> {
         self.status.content_type.as_deref().unwrap_or_default()
     }
 
-    /// Sample rate and channels, of `mp3 44100 Hz stereo`.
+    /// Parses the sample rate and channel count from a codec description such as `mp3 44100 Hz stereo`.
     fn sound(&self) -> Option<(u32, u32)> {
         let (before, after) = self.status.codec.split_once(" Hz ")?;
         let channels = match after.split(' ').next()? {
@@ -116,3 +117,5 @@ impl<'a> Station<'a> {
         Some((before.rsplit(' ').next()?.parse().ok()?, channels))
     }
 }
+
+//~ said#0>stream_info said#1>announced set>configured sound>sample_rate_and_channels places>total_slots its>target

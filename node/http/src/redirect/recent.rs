@@ -1,5 +1,5 @@
-//! Listeners that this node has sent to others since those reported last: a crowd that comes within a second must not all go to the
-//! node that was the emptiest.
+//! Counts the listeners that this node has redirected to each node since that node's last load report.
+//! Otherwise all listeners that arrive within one second would go to the node that was least loaded.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,11 +9,11 @@ use autoradio_placement::{
     bandwidth::{listener_bytes_per_s, reported_bits_per_s},
 };
 
-/// How many were sent to whom, since which report.
+/// The redirects to each node since its last load report.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SentAway {
     sent: BTreeMap<NodeId, Sent>,
-    /// The last view that was asked about, and what is foreseen of it: a crowd must not have it copied for each.
+    /// The last view and its projection, cached so that the view is not cloned for every listener.
     last: Option<(Arc<ClusterView>, Arc<ClusterView>)>,
 }
 
@@ -37,7 +37,7 @@ impl Sent {
 }
 
 impl SentAway {
-    /// A listener of the mount was sent to the node.
+    /// Records that a listener of `mount` was redirected to `node`.
     pub(crate) fn note(&mut self, view: &ClusterView, node: NodeId, mount: &MountName) {
         let sequence = view.loads.get(&node).map_or(0, |heard| heard.load.sequence);
         let one = Sent { sequence, listeners: 1, bytes_per_s: listener_bytes_per_s(reported_bits_per_s(view, mount)) };
@@ -52,7 +52,8 @@ impl SentAway {
         }
     }
 
-    /// The view as it will be when those have arrived. Who still has it when the next one is noted has it copied.
+    /// The view with the redirected listeners added to the nodes' loads.
+    /// Drop the result before calling [`Self::record`], which otherwise has to clone it.
     pub(crate) fn foreseen(&mut self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
         if let Some((_, foreseen)) = self.last.as_ref().filter(|(last, _)| Arc::ptr_eq(last, view)) {
             return foreseen.clone();
@@ -91,9 +92,11 @@ mod tests {
             sent.note(&it.view, node, &mount);
             *count.entry(node).or_insert(0) += 1;
         }
-        // All are as full in the end: 500 each.
+        // All nodes end up equally loaded.
         assert!((295..=305).contains(&count[&2]) && (195..=205).contains(&count[&3]), "{count:?}");
         it.load(2).sequence += 1;
-        assert_eq!(sent.foreseen(&Arc::new(it.view)).loads[&2].load.listeners, 200, "it has reported since");
+        assert_eq!(sent.foreseen(&Arc::new(it.view)).loads[&2].load.listeners, 200, "a new report resets the count");
     }
 }
+
+//~ SentAway>RecentRedirects Sent>RedirectCount note>record foreseen>projected heard>report a_crowd_between_two_reports_is_spread>listeners_arriving_between_two_reports_are_spread

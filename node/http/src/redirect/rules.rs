@@ -1,4 +1,4 @@
-//! Proxying off: to whose Icecast a listener or a source is sent.
+//! Chooses the node whose Icecast a listener or source is redirected to when proxying is off.
 
 use autoradio_icecast::rules::with_inlets;
 use autoradio_icy::target::percent_encode;
@@ -11,18 +11,19 @@ use autoradio_placement::{
     seeded_hash::Dice,
 };
 
-/// 2^64 divided by the golden ratio: its multiples lie more evenly than lots do, so that a crowd is spread as the weights say, and not
-/// only on average.
+/// 2^64 divided by the golden ratio. Its multiples are spread more evenly than random numbers, so any run of listeners
+/// follows the weights closely, not only on average.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Where a listener goes.
+/// Where a listener is redirected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Destination {
-    /// To this node's Icecast, by this URL.
+    /// The Icecast of the given node, at this URL.
     Icecast(NodeId, String),
-    /// Every Icecast's node is full.
+    /// All nodes that run Icecast are full.
     Full,
-    /// No Icecast runs on a node that is in service, or none could serve the format: the front does.
+    /// Our own HTTP server serves the listener, because no node in service runs Icecast or Icecast cannot serve the
+    /// format.
     Front,
 }
 
@@ -39,10 +40,10 @@ fn url(view: &ClusterView, member: &Member, mount: &MountName) -> Option<String>
     url_at(member, &view.settings.domain, member.public.icecast_port, mount)
 }
 
-/// Where this node's listener of the number `turn` goes.
+/// Chooses a listener's destination. `turn` is a counter of the listeners that this node has redirected.
 #[must_use]
 pub(crate) fn for_listener(view: &ClusterView, mount: &MountName, turn: u64) -> Destination {
-    // Icecast does not know FLAC without Ogg, and keeps no header for who comes later.
+    // Icecast does not parse native FLAC, so it keeps no header for listeners who join later.
     let mut logs = running(view).filter_map(|(_, load)| load.mounts.get(mount)).filter(|log| log.live);
     if logs.any(|log| log.content_type.split(';').next().is_some_and(|it| it.trim_end().ends_with("flac"))) {
         return Destination::Front;
@@ -80,8 +81,10 @@ fn in_turn(nodes: &[Weighted], turn: u64, weight: fn(u64) -> u64) -> Option<Node
     })
 }
 
-/// Where a source goes; `None` where no Icecast takes one. To this node, which is known to live, unless the mount's source is here: an
-/// Icecast takes one for a path. The credentials that it came with are in the URL, since ffmpeg takes none along.
+/// The URL to redirect a source to, or `None` if no Icecast accepts sources. Prefers this node, which is known to be
+/// alive.
+/// Skips the mount's current origin, because an Icecast accepts only one source per path.
+/// The URL includes the source's credentials, because ffmpeg does not resend them after a redirect.
 #[must_use]
 pub(crate) fn for_source(
     view: &ClusterView,
@@ -167,3 +170,5 @@ mod tests {
         assert!(url.starts_with("http://a%40b:c%2F%0D%0A@"), "{url}");
     }
 }
+
+//~ Front>HttpServer takers>candidates any_500_in_a_row_are_spread_as_the_weights_say>any_500_consecutive_listeners_follow_the_weights the_front_serves_flac_without_ogg_itself>native_flac_is_not_redirected_to_icecast nobody_is_sent_where_he_would_hear_nothing>listeners_are_not_redirected_to_unusable_nodes

@@ -80,7 +80,7 @@ fn icecasts_form() {
     assert!(none["icestats"].get("source").is_none());
 }
 
-/// The page is made once for all who ask, each of whom calls the server by another name.
+/// The page is rendered once and shared by requests for different host names.
 #[test]
 fn only_the_host_is_put_in_for_each_who_asks() {
     let mut it = on_air();
@@ -94,3 +94,5 @@ fn only_the_host_is_put_in_for_each_who_asks() {
         assert_eq!(read["icestats"]["source"]["title"], "\\u0001\\u0001 \\", "nothing else is replaced");
     }
 }
+
+//~ the_dead_do_not_count>dead_nodes_are_left_out_of_totals icecasts_form>icecast_status_has_icecasts_format only_the_host_is_put_in_for_each_who_asks>only_the_host_placeholder_is_replaced

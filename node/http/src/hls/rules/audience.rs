@@ -1,7 +1,9 @@
-//! Who an HLS listener is. Each of his requests may come to another node, and none says whose it is.
+//! Identifies HLS listeners. A listener's requests may go to different nodes, and carry no listener id.
 //!
-//! Players of one kind behind one address are a *household*. Each player fetches each segment once, so a household has as many
-//! listeners as it fetched a segment. One node counts them, and the others tell it what was fetched.
+//! Players with the same address and user agent form a *client group*. Each player fetches each segment once, so the
+//! number of fetches
+//! of a segment is the group's number of listeners. One node counts each group, and the other nodes report their
+//! fetches to it.
 
 use std::{collections::VecDeque, net::IpAddr};
 
@@ -12,25 +14,26 @@ use autoradio_placement::{
     seeded_hash::{hash, mix},
 };
 
-/// A listener's id is his household's and his seat's, in JavaScript's whole numbers; a node has no more listeners than seats.
+/// A listener's id combines its client group with its index in the group, and fits a JavaScript number exactly.
+/// The index has enough bits for all listeners of a node.
 const ID_BITS: u32 = 52;
 const SEAT_BITS: u32 = 15;
-/// Segments whose fetches are counted: more than a playlist lists.
+/// Number of recent segments whose fetches are counted. This is more than a playlist lists.
 const SEGMENTS_MAX: usize = 12;
 
-/// The household of who comes from this address with this program. Apple's players name their `session`.
+/// The client group id for this address and user agent. Apple's players also send a `session` id.
 #[must_use]
 pub fn household(ip: IpAddr, user_agent: &str, session: &str) -> u64 {
     household_of(hash(&format!("{} {user_agent}\n{session}", ip.to_canonical())) >> (u64::BITS - ID_BITS))
 }
 
-/// The household of the listener with this id, whose first listener has the same.
+/// The client group of the listener with this id. A group's id equals that of its first listener.
 #[must_use]
 pub fn household_of(id: u64) -> u64 {
     id >> SEAT_BITS << SEAT_BITS
 }
 
-/// The nodes that count households, each with its weight.
+/// The nodes that count client groups, each with its weight.
 #[derive(Clone, Debug)]
 pub struct CountingNodes {
     me: NodeId,
@@ -38,21 +41,23 @@ pub struct CountingNodes {
 }
 
 impl CountingNodes {
-    /// The living nodes. A counted listener takes one of a node's `--max-clients` slots, so that limit is the weight.
+    /// Selects the nodes that are alive. A counted listener takes one of a node's `--max-clients` slots, so that limit
+    /// is the weight.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let load = |id: &NodeId| view.loads.get(id).map(|heard| &heard.load);
         let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
         let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
         let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
-        // All nodes must agree, and a version that does not report its need uses no weights.
+        // All nodes must agree. Older versions, which do not report `needed_bytes_per_s`, use no weights.
         if nodes.iter().any(|(id, _)| load(id).is_some_and(|it| it.needed_bytes_per_s.is_none())) {
             nodes.iter_mut().for_each(|(_, weight)| *weight = 1);
         }
         Self { me: view.me, nodes }
     }
 
-    /// The node that counts a household: by weighted rendezvous hashing, so that a death moves only that node's households.
+    /// The node that counts a client group. Weighted rendezvous hashing ensures that a node failure moves only that
+    /// node's groups.
     #[must_use]
     pub fn node_for(&self, household: u64) -> NodeId {
         let rank = |(id, weight): &(NodeId, u32)| {
@@ -63,12 +68,12 @@ impl CountingNodes {
     }
 }
 
-/// How often a household fetched each of the last segments.
+/// How often a client group has fetched each recent segment.
 #[derive(Clone, Debug, Default)]
 pub struct Seats(VecDeque<(u64, u64)>);
 
 impl Seats {
-    /// Takes note of a fetch; which of the household's listeners it was, from 0.
+    /// Records a fetch and returns the zero-based index of the listener that made it.
     pub fn take(&mut self, segment: u64) -> u64 {
         if let Some((_, seat)) = self.0.iter_mut().find(|(known, _)| *known == segment) {
             *seat = (*seat + 1).min((1 << SEAT_BITS) - 1);
@@ -81,3 +86,5 @@ impl Seats {
         0
     }
 }
+
+//~ SEAT_BITS>INDEX_BITS household#0>client_group household#1>group household_of>client_group_of Seats>FetchCounts take>record seat>index heard>report

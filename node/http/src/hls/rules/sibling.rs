@@ -1,17 +1,18 @@
-//! A mount's sibling in AAC (`--hls-aac`): browsers' own HLS takes no MP3, and nobody's takes Vorbis.
+//! A mount's AAC sibling (`--hls-aac`): a transcoded copy for HLS. Browsers' native HLS does not play MP3, and no HLS
+//! player plays Vorbis.
 
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
 
-/// As good as the usual MP3.
+/// Sounds at least as good as a typical MP3 stream.
 const KBIT_PER_S: u32 = 128;
-/// No password has this hash: nobody sends to a sibling but its transcoder.
+/// No password matches this hash, so only the transcoder can publish to a sibling.
 const NO_PASSWORD: &str = "$pbkdf2-sha256$none";
 
 fn sibling_name(mount: &MountName) -> Result<MountName, String> {
-    MountName::parse(&format!("{mount}.aac")).map_err(|why| format!("the name of its sibling in AAC {why}"))
+    MountName::parse(&format!("{mount}.aac")).map_err(|why| format!("the name of the mount's AAC sibling {why}"))
 }
 
-/// Whether the cluster made this mount as a sibling, and deletes it with the wish for one.
+/// Whether the cluster created this mount as an AAC sibling. It is deleted when its source no longer has `--hls-aac`.
 #[must_use]
 pub fn is_sibling(mount: &Mount) -> bool {
     mount.password_hash == NO_PASSWORD
@@ -21,7 +22,7 @@ fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
     other.transcode.as_ref().is_some_and(|made| made.source == *mount && made.codec == Codec::Aac)
 }
 
-/// The mount whose segments are in this one's playlist.
+/// The mount whose segments appear in `mount`'s playlist: its AAC sibling if it has one, else the mount itself.
 #[must_use]
 pub fn sound_of(catalog: &Catalog, mount: &MountName) -> MountName {
     let wanted = catalog.mounts.get(mount).filter(|mount| mount.hls_aac);
@@ -31,48 +32,48 @@ pub fn sound_of(catalog: &Catalog, mount: &MountName) -> MountName {
         .unwrap_or_else(|| mount.clone())
 }
 
-/// Checks what a mount wants of HLS.
+/// Validates a mount's HLS settings.
 ///
 /// # Errors
-/// What is wrong, and what would be right.
+/// The settings are invalid. The message says how to fix them.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
-    // One that was deleted since it was named is left out of the playlist, and stops no other change.
+    // A variant that was deleted after it was configured is left out of the playlist, and must not block other edits.
     let was_named = |variant| catalog.mounts.get(name).is_some_and(|before| before.variants.contains(variant));
     if let Some(unknown) =
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
     {
         return Err(format!(
-            "variants are other mounts of the same programme, and {unknown} is none; radioctl create-transcoding-mount makes one"
+            "variant {unknown} must be another existing mount with the same programme; create one with radioctl create-transcoding-mount"
         ));
     }
     if !mount.hls_aac {
         return Ok(());
     }
     if mount.transcode.is_some() {
-        return Err("a mount that is transcoded is not transcoded again: give --hls-aac to its source".into());
+        return Err("a transcoded mount cannot be transcoded again: set --hls-aac on its source mount".into());
     }
     if mount.relay.as_ref().is_some_and(|relay| relay.on_demand) {
-        return Err("what is fetched only while somebody listens cannot be transcoded: leave --relay-on-demand or --hls-aac out".into());
+        return Err("an on-demand relay cannot be transcoded: omit --relay-on-demand or --hls-aac".into());
     }
     let sibling = sibling_name(name)?;
     match catalog.mounts.get(&sibling) {
         Some(other) if !is_aac_of(other, name) => {
-            Err(format!("--hls-aac makes {sibling}, which is another mount already; delete that first"))
+            Err(format!("--hls-aac needs to create {sibling}, but that mount already exists; delete it first"))
         }
         _ => Ok(()),
     }
 }
 
-/// What is to be done so that there are the siblings that are wanted, and no others.
+/// A change that brings the AAC siblings in line with the mounts' `--hls-aac` settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SiblingChange {
-    /// One is missing.
+    /// Create a missing sibling with these settings.
     Create(MountName, Box<Mount>),
-    /// One is wanted no more.
+    /// Delete a sibling that is no longer needed.
     Delete(MountName),
 }
 
-/// All that is to be done now.
+/// All sibling changes that the catalog currently needs.
 #[must_use]
 pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
     let change = |(name, mount): (&MountName, &std::sync::Arc<Mount>)| {
@@ -89,3 +90,5 @@ pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
     };
     catalog.mounts.iter().filter_map(change).collect()
 }
+
+//~ sound_of>segment_source made#0>transcode made#3>transcode made#5>settings

@@ -26,7 +26,7 @@ fn a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow() {
     it.view.me = 1;
     let listed =
         |it: &Example| [false, true].map(|is_overdue| is_replicated(&it.view, &name("/a"), (7, 10), is_overdue));
-    assert_eq!(listed(&it), [true, true], "nobody else has the mount");
+    assert_eq!(listed(&it), [true, true], "no other node has the mount");
     it.log("/a", 2, 7, 9);
     it.log("/a", 3, 7, 9);
     assert_eq!(listed(&it), [false, false]);
@@ -73,7 +73,9 @@ fn a_sibling_comes_and_goes_with_the_wish_for_it() {
     let (mut catalog, live) = (Catalog::default(), name("/live.ogg"));
     let wants = Mount { hls_aac: true, ..Mount::default() };
     catalog.mounts.insert(live.clone(), wants.clone().into());
-    let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else { panic!("none is made") };
+    let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else {
+        panic!("no sibling is created")
+    };
     assert_eq!((made.check(), sound_of(&catalog, &live)), (Ok(()), live.clone()));
     catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
     assert_eq!((sibling_changes(&catalog), sound_of(&catalog, &live)), (vec![], name("/live.ogg.aac")));
@@ -90,3 +92,5 @@ fn a_variant_has_to_be_there_when_it_is_named_and_no_longer() {
     catalog.mounts.insert(name("/high"), high.clone().into());
     assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
 }
+
+//~ households>groups household>group paths_and_the_uris_between_them>paths_are_parsed_and_relative_uris_built a_segment_waits_for_the_others_but_not_for_the_dead_nor_long_for_the_slow>segment_waits_for_replicas_unless_they_are_dead_or_overdue all_nodes_agree_on_who_counts_and_twins_are_two>nodes_agree_on_the_counting_node_and_identical_players_count_twice a_small_node_counts_few_households_once_all_nodes_use_weights>small_node_counts_few_groups_once_all_nodes_use_weights a_sibling_comes_and_goes_with_the_wish_for_it>sibling_is_created_and_deleted_with_hls_aac a_variant_has_to_be_there_when_it_is_named_and_no_longer>variant_must_exist_only_when_it_is_added

@@ -1,19 +1,19 @@
-//! Icecast's pages below `/admin`, with the element names of 2.4.
+//! Icecast's pages below `/admin`, with the element names of Icecast 2.4.
 
 use autoradio_icy::{paths::url_path, xml::Xml};
 
 use super::{Listener, SERVER_ID, Station};
 
-/// What `/admin/stats` says of the server.
+/// The server details shown in `/admin/stats`.
 #[derive(Clone, Copy, Debug)]
 pub struct Server<'a> {
     /// `http` or `https`.
     pub scheme: &'a str,
-    /// What the panel calls it.
+    /// The host name that the panel requested.
     pub host: &'a str,
     /// When the node started, in milliseconds since 1970.
     pub start_ms: u64,
-    /// Writes such a time by a format of `strftime`.
+    /// Formats a time in milliseconds since 1970 with a `strftime` pattern.
     pub strftime: fn(u64, &str) -> String,
 }
 
@@ -32,7 +32,7 @@ fn source(xml: &mut Xml, station: &Station<'_>, fill: impl FnOnce(&mut Xml)) {
     xml.element("source", Some(("mount", station.name.as_str())), fill);
 }
 
-/// `/admin/stats`.
+/// Renders `/admin/stats`.
 #[must_use]
 pub fn stats(server: &Server<'_>, stations: &[Station<'_>]) -> String {
     let listeners: u64 = stations.iter().map(|station| station.status.listeners).sum();
@@ -78,7 +78,7 @@ fn source_stats(xml: &mut Xml, server: &Server<'_>, station: &Station<'_>) {
     }
 }
 
-/// Elements that Icecast does not have: what listeners hear, since when, and why.
+/// Writes our extensions to Icecast's elements: what the mount is playing, since when, and why.
 fn playing(xml: &mut Xml, station: &Station<'_>) {
     let playing = &station.status.playing;
     xml.text("playing", playing.kind);
@@ -91,7 +91,7 @@ fn playing(xml: &mut Xml, station: &Station<'_>) {
     }
 }
 
-/// `/admin/listmounts`.
+/// Renders `/admin/listmounts`.
 #[must_use]
 pub fn mounts(stations: &[Station<'_>]) -> String {
     Xml::document("icestats", |xml| {
@@ -107,12 +107,12 @@ pub fn mounts(stations: &[Station<'_>]) -> String {
     })
 }
 
-/// `/admin/listclients`.
+/// Renders `/admin/listclients`.
 #[must_use]
 pub fn clients(station: &Station<'_>, listeners: &[Listener]) -> String {
     Xml::document("icestats", |xml| {
         source(xml, station, |xml| {
-            // The one is Icecast 2.4's; panels that were written for icecast-kh look for the other.
+            // Icecast 2.4 writes `Listeners`. Panels written for icecast-kh look for `listeners`.
             xml.text("Listeners", listeners.len());
             xml.text("listeners", listeners.len());
             for listener in listeners {

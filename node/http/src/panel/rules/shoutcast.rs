@@ -7,10 +7,11 @@ use serde_json::{Map, Value};
 
 use super::{Listener, SERVER_ID, Station};
 
-/// Values by their names in JSON, which XML has in capitals.
+/// Field names and values. The names are those of the JSON form. The XML form uses them in upper case.
 type Fields = Vec<(&'static str, Value)>;
 
-/// Listeners are told apart by their addresses where those were gathered, which is not done for everybody who asks.
+/// `uniquelisteners` counts distinct addresses only if `listeners` is given. The list is not collected for every
+/// request.
 fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
     let (mount, current, playing) = (station.mount, station.status.listeners, &station.status.playing);
     let twice = listeners.map_or(0, |all| all.len() - all.iter().map(|it| &it.ip).collect::<BTreeSet<_>>().len());
@@ -43,7 +44,7 @@ fn listener_fields(listener: &Listener) -> Fields {
         ("hostname", listener.ip.as_str().into()),
         ("useragent", listener.user_agent.as_str().into()),
         ("connecttime", listener.connected_s.into()),
-        // What a proxy says is in `hostname` already; AzuraCast wants the field.
+        // AzuraCast requires this field. `hostname` already has the address that a proxy forwarded.
         ("xff", "".into()),
         ("uid", listener.id.to_string().into()),
     ]
@@ -59,7 +60,7 @@ fn object(fields: Fields) -> Value {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect::<Map<_, _>>().into()
 }
 
-/// `/stats`, and with listeners `mode=viewxml`.
+/// Renders `/stats`, or `mode=viewxml` if `listeners` is given.
 #[must_use]
 pub fn xml(station: &Station<'_>, listeners: Option<&[Listener]>) -> String {
     Xml::document("SHOUTCASTSERVER", |xml| {
@@ -71,7 +72,7 @@ pub fn xml(station: &Station<'_>, listeners: Option<&[Listener]>) -> String {
     })
 }
 
-/// `/stats?json=1`, and with listeners `mode=viewjson`.
+/// Renders `/stats?json=1`, or `mode=viewjson` if `listeners` is given.
 #[must_use]
 pub fn json(station: &Station<'_>, listeners: Option<&[Listener]>) -> Value {
     let mut fields = fields(station, listeners);
@@ -79,12 +80,14 @@ pub fn json(station: &Station<'_>, listeners: Option<&[Listener]>) -> Value {
     object(fields)
 }
 
-/// `/7.html`: listeners, whether it is on air, peak, most, different listeners, bit rate, title.
+/// Renders `/7.html`: current listeners, on-air flag, peak, maximum, unique listeners, bit rate and title.
 #[must_use]
 pub fn seven(station: &Station<'_>) -> String {
     let (current, status) = (station.status.listeners, u8::from(station.origin.is_some()));
     let (Station { peak, capacity, .. }, bitrate) = (station, station.bitrate_kbit_per_s());
-    // Not `&`, which its readers would show as `&amp;`.
+    // `&` stays unescaped, because clients of this page would display `&amp;` literally.
     let title = station.title().replace('<', "&lt;");
     format!("<html><body>{current},{status},{peak},{capacity},{current},{bitrate},{title}</body></html>")
 }
+
+//~ twice>duplicates seven>seven_html
