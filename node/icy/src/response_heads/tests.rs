@@ -26,11 +26,13 @@ fn listener(ice: &[(&str, &str)], mount: &Mount, icy_metadata: bool) -> String {
 fn listeners() {
     let ice =
         [("name", "Radio X"), ("audio-info", "ice-samplerate=44100;ice-bitrate=128"), ("public", "1"), ("url", "")];
-    let mut mount = Mount::default();
-    mount.genre = Some("talk".into());
-    mount.url = Some("https://radio.test/".into());
-    mount.title = Some("not shown".into());
-    mount.public = true;
+    let mount = Mount {
+        genre: Some("talk".into()),
+        url: Some("https://radio.test/".into()),
+        title: Some("not shown".into()),
+        public: true,
+        ..Mount::default()
+    };
     insta::assert_snapshot!(listener(&ice, &mount, true), @r##"
     HTTP/1.0 200 OK
     Server: autoradio
@@ -73,8 +75,7 @@ fn listeners() {
 
 #[test]
 fn nobody_can_smuggle_lines_into_a_head() {
-    let mut mount = Mount::default();
-    mount.genre = Some("a\r\nX-Evil: 1\r\n\r\nbody".into());
+    let mount = Mount { genre: Some("a\r\nX-Evil: 1\r\n\r\nbody".into()), ..Mount::default() };
     let long = "ü".repeat(2000);
     let head = listener(&[("name", "x\nX-Evil: 2"), ("description", &long)], &mount, false);
     assert!(!head.contains("\nX-Evil"), "{head}");
