@@ -20,10 +20,18 @@ const CLIENTS: [&str; 13] = [
     "proto/grpc/health.proto",
 ];
 
+/// Mount settings are converted to and from JSON. Messages that are declared inside these are covered too.
+const SETTINGS: [&str; 3] = ["MountSettings", "RelaySettings", "TranscodeSettings"];
+const DERIVE_SERDE: &str = "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default, deny_unknown_fields)]";
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(CLIENTS.into_iter().chain(INSIDE), ["proto"])?;
-    tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec").compile_fds(files)?;
+    let mut builder = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec");
+    for message in SETTINGS {
+        builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);
+    }
+    builder.compile_fds(files)?;
     let mut clients = protox::Compiler::new(["proto"])?;
     let descriptors = clients.include_imports(true).open_files(CLIENTS)?.encode_file_descriptor_set();
     std::fs::write(std::path::Path::new(&std::env::var("OUT_DIR")?).join("descriptors.bin"), descriptors)?;

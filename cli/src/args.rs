@@ -9,7 +9,7 @@ use crate::{
     duration, exit,
     files::FileCommand,
     members_and_backups::{NodeCommand, RaftCommand},
-    mount_settings::{SETTINGS, Settings, TranscodeArgs},
+    mount_settings::{self, Settings, TranscodeArgs},
     ops::OpsCommand,
     send::{self, SendArgs},
 };
@@ -158,7 +158,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         settings: Settings,
         /// Reset a setting to its default (can be repeated)
-        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = SETTINGS)]
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = mount_settings::clearable())]
         clear: Vec<String>,
     },
     /// Delete a mount and disconnect its source
@@ -403,7 +403,7 @@ mod tests {
         assert_eq!((sent.burst_ms, sent.hold_ms, sent.public), (Some(500), Some(120_000), Some(true)));
         let args = parse("radioctl edit-mount /a --public=false --clear title,url").unwrap();
         let Command::EditMount { settings, clear, .. } = args.command else { panic!("{args:?}") };
-        assert_eq!((settings.public, clear.len()), (Some(false), 2));
+        assert_eq!((settings.to_wire().public, clear.len()), (Some(false), 2));
     }
 }
 

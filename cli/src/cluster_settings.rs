@@ -1,4 +1,4 @@
-//! Settings that all nodes share.
+//! `cluster show`, `cluster set` and `cluster unset`.
 
 use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo};
 use serde::Serialize;
@@ -9,15 +9,15 @@ use crate::{
     render, sanitize,
 };
 
-/// A setting, as JSON has it.
+/// A cluster setting in JSON output.
 #[derive(Debug, Serialize)]
 struct Setting {
     name: String,
-    /// `null` for none.
+    /// The effective value, or `null` if it is empty.
     value: Option<String>,
-    /// `null` for none.
+    /// The default value, or `null` if it is empty.
     default: Option<String>,
-    /// Whether it is as it is by default.
+    /// Whether the setting is unset, so that the default applies.
     is_default: bool,
 }
 
@@ -47,12 +47,14 @@ impl Session {
         Ok(self.done(|| render::settings(&settings), listed))
     }
 
-    /// Changes one; an empty value is for the default.
+    /// Changes a setting for all nodes. An empty value selects the default.
     pub(crate) async fn set_setting(&self, name: &str, value: &str) -> Result<Outcome, CliError> {
         let request = SetSettingRequest { name: name.into(), value: value.into() };
         let ask = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.ask(&format!("cluster set {name}"), Effect::Changes, ask).await?;
-        let said = || format!("{} is now {}, on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
+        let said = || format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
         Ok(self.done(said, || OneSetting { setting: info.clone().into() }))
     }
 }
+
+//~ given>non_empty said>message ask>call

@@ -1,4 +1,5 @@
-//! `radioctl generate DIR`, for who packages it: manual pages and completions. It is in neither, so it is read before the other commands.
+//! `radioctl generate DIR` writes the manual pages and shell completions for packaging. It must not appear in either,
+//! so it is parsed before clap runs.
 
 use std::{io, path::PathBuf};
 
@@ -6,13 +7,13 @@ use clap_complete::Shell;
 
 use crate::help;
 
-/// The folder, where the command line asks for this.
+/// The output directory, if the command line is `generate DIR`.
 pub(crate) fn asked() -> Option<PathBuf> {
     let [_, verb, dir] = &std::env::args_os().collect::<Vec<_>>()[..] else { return None };
     (verb == "generate").then(|| dir.into())
 }
 
-/// Writes them into it.
+/// Writes the manual pages and completions into `dir`.
 pub(crate) fn write(dir: PathBuf) -> io::Result<()> {
     std::fs::create_dir_all(&dir)?;
     for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
@@ -20,3 +21,5 @@ pub(crate) fn write(dir: PathBuf) -> io::Result<()> {
     }
     clap_mangen::generate_to(help::command(), dir)
 }
+
+//~ asked>requested_dir

@@ -28,6 +28,8 @@ mod ops;
 mod people;
 mod piped_answer;
 mod progress;
+#[cfg(test)]
+mod reference;
 mod render;
 mod route;
 mod screen;

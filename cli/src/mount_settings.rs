@@ -1,207 +1,135 @@
-//! A mount's settings as options.
+//! Command-line options for mount settings, built from the table in `autoradio_settings`.
 
-use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
+use autoradio_proto::admin::{MountSettings, TranscodeSettings};
+use autoradio_settings::{ALL, Json, Kind, Setting};
+use clap::{
+    Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, builder::PossibleValuesParser, error::ErrorKind,
+    value_parser,
+};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::duration;
 
-/// Names that `--clear` takes.
-pub(crate) const SETTINGS: [&str; 18] = [
-    "burst",
-    "hold",
-    "max-listeners",
-    "charset",
-    "source-timeout",
-    "chain",
-    "sid",
-    "hls-aac",
-    "variants",
-    "public",
-    "title",
-    "description",
-    "genre",
-    "url",
-    "fallback",
-    "fallback-after",
-    "silence-after",
-    "relay",
-];
+/// The options of `create-mount` and `edit-mount`.
+pub(crate) type Settings = Options<MountSettings>;
+/// The options of `create-transcoding-mount` and `edit-transcoding-mount`.
+pub(crate) type TranscodeArgs = Options<TranscodeSettings>;
 
-/// A mount's settings.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct Settings {
-    /// Audio that a new listener gets at once, such as 2s
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
-    pub(crate) burst: Option<u32>,
-    /// How long listeners are kept while the source is away, such as 30s
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
-    pub(crate) hold: Option<u32>,
-    /// The most listeners in the whole cluster
-    #[arg(long, value_name = "NUMBER")]
-    pub(crate) max_listeners: Option<u32>,
-    /// The charset of titles that are not UTF-8 and name none, such as windows-1251 [default: guessed]
-    #[arg(long, value_name = "NAME")]
-    pub(crate) charset: Option<String>,
-    /// How long a source whose connection lives may send nothing [default: 2m]
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
-    pub(crate) source_timeout: Option<u32>,
-    /// Send Ogg as a chain with titles (true), or as one unbroken stream (false) [default: one stream to browsers]
-    #[arg(long, value_name = "true|false")]
-    pub(crate) chain: Option<bool>,
-    /// Its stream id in SHOUTcast's addresses; the mount with 1 plays at /;
-    #[arg(long, value_name = "NUMBER")]
-    pub(crate) sid: Option<u32>,
-    /// Transcode its HLS to AAC, which every browser plays; needs liquidsoap, and makes the mount PATH.aac
-    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub(crate) hls_aac: Option<bool>,
-    /// Other bit rates of the same programme, by commas, for PATH.hls/variants.m3u8
-    #[arg(long, value_name = "MOUNT", value_delimiter = ',')]
-    pub(crate) variants: Vec<String>,
-    /// Let directories list the mount
-    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub(crate) public: Option<bool>,
-    /// The stream's name
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) title: Option<String>,
-    /// What it is about
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) description: Option<String>,
-    /// Its genre
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) genre: Option<String>,
-    /// Its web site
-    #[arg(long)]
-    pub(crate) url: Option<String>,
-    /// What is heard while no source sends: a mount of the same format, a file (put-file), or silence; several, by commas, in order
-    #[arg(long, value_name = "MOUNT|file:NAME|silence", value_delimiter = ',')]
-    pub(crate) fallback: Vec<String>,
-    /// How long the source is away before that [default: 2s]
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
-    pub(crate) fallback_after: Option<u32>,
-    /// Report a source whose sound is silent or frozen for so long, such as 15s, and play the fallback meanwhile; needs ffmpeg
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_ms)]
-    pub(crate) silence_after: Option<u32>,
-    #[command(flatten)]
-    pub(crate) relay: RelayArgs,
+/// An API message whose fields are settings.
+pub(crate) trait Message: Clone + DeserializeOwned {
+    fn settings() -> &'static [Setting];
 }
 
-/// Where a mount is fetched from.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct RelayArgs {
-    /// Fetch the stream from there instead of an encoder; several, by commas, in order of preference
-    #[arg(long, value_name = "URL", value_delimiter = ',')]
-    relay: Vec<String>,
-    /// Fetch it only while somebody listens
-    #[arg(long, requires = "relay")]
-    relay_on_demand: bool,
-    /// Let the URL lead to a private address, or into the cluster
-    #[arg(long, requires = "relay")]
-    allow_private: bool,
-}
-
-impl RelayArgs {
-    fn to_wire(&self) -> Option<RelaySettings> {
-        let Self { relay, relay_on_demand, allow_private } = self;
-        let (on_demand, allow_private) = (*relay_on_demand, *allow_private);
-        (!relay.is_empty()).then(|| RelaySettings { urls: relay.clone(), on_demand, allow_private })
+impl Message for MountSettings {
+    fn settings() -> &'static [Setting] {
+        ALL
     }
 }
 
-/// What a mount is made of.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct TranscodeArgs {
-    /// The mount that it is made of
-    #[arg(long, value_name = "MOUNT")]
-    source: String,
-    /// What it is encoded to
-    #[arg(long, alias = "format", value_parser = ["mp3", "vorbis", "opus", "flac", "aac"])]
-    codec: String,
-    /// In kbit/s
-    #[arg(long, value_name = "NUMBER")]
-    bitrate: Option<u32>,
-    /// In samples a second [default: 44100, for Opus 48000]
-    #[arg(long, value_name = "HZ")]
-    samplerate: Option<u32>,
-    /// 1 or 2 [default: 2]
-    #[arg(long, value_name = "NUMBER")]
-    channels: Option<u32>,
-    /// Instead of a bit rate: mp3 0 (best) to 9, vorbis -1 to 10 (best), flac 0 to 8 (smallest)
-    #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
-    quality: Option<i32>,
-    /// For mp3
-    #[arg(long, value_parser = ["stereo", "joint_stereo"])]
-    stereo_mode: Option<String>,
+impl Message for TranscodeSettings {
+    fn settings() -> &'static [Setting] {
+        ALL.iter().find(|setting| setting.name == "transcode").map_or(&[], Setting::members)
+    }
 }
 
-impl TranscodeArgs {
-    pub(crate) fn to_wire(&self) -> TranscodeSettings {
-        TranscodeSettings {
-            source: self.source.clone(),
-            codec: self.codec.clone(),
-            bitrate_kbit_per_s: self.bitrate,
-            samplerate_hz: self.samplerate,
-            channels: self.channels,
-            quality: self.quality,
-            stereo_mode: self.stereo_mode.clone(),
+/// A message that is parsed from one option per setting.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options<M>(M);
+
+impl<M: Message> Options<M> {
+    /// The message to send. It has only the settings that were given.
+    pub(crate) fn to_wire(&self) -> M {
+        self.0.clone()
+    }
+}
+
+impl<M: Message> Args for Options<M> {
+    fn augment_args(command: Command) -> Command {
+        command.args(M::settings().iter().flat_map(options))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<M: Message> FromArgMatches for Options<M> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        let message = serde_json::from_value(given_values(M::settings(), matches));
+        message.map(Self).map_err(|error| Error::raw(ErrorKind::InvalidValue, error))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// The options for one setting.
+fn options(setting: &Setting) -> Vec<Arg> {
+    let default = setting.default.map(|default| format!(" [default: {default}]")).unwrap_or_default();
+    let help = format!("{}{default}", setting.help);
+    let option =
+        Arg::new(setting.name).long(setting.name).aliases(setting.alias).required(setting.is_required).help(&help);
+    vec![match setting.kind {
+        Kind::Duration(_) => option.value_name("TIME").value_parser(duration::parse_ms),
+        Kind::Count(_) | Kind::Number(_) => option.value_name("NUMBER").value_parser(value_parser!(u32)),
+        Kind::Integer => option.value_name("NUMBER").value_parser(value_parser!(i32)).allow_hyphen_values(true),
+        Kind::Switch => boolean(option).num_args(0..=1).require_equals(true).default_missing_value("true"),
+        Kind::OptionalBool => boolean(option),
+        Kind::Flag => option.action(ArgAction::SetTrue),
+        Kind::Text(placeholder) => option.value_name(placeholder),
+        Kind::Choice(choices) => option.value_name("NAME").value_parser(PossibleValuesParser::new(choices)),
+        Kind::List(placeholder, _) => {
+            let option = option.help(format!("{help} [comma-separated]"));
+            option.value_name(placeholder).action(ArgAction::Append).value_delimiter(',')
         }
-    }
+        Kind::Group([first, others @ ..]) => {
+            let others = others.iter().flat_map(options).map(|other| other.requires(first.name));
+            return options(first).into_iter().chain(others).collect();
+        }
+        Kind::Group([]) | Kind::Section(_) => return Vec::new(),
+    }]
+}
+
+fn boolean(option: Arg) -> Arg {
+    option.value_name("true|false").value_parser(value_parser!(bool))
+}
+
+/// A JSON object with a field for each setting that was given.
+fn given_values(settings: &[Setting], matches: &ArgMatches) -> Value {
+    settings.iter().filter_map(|setting| Some((setting.field, given_value(setting, matches)?))).collect()
+}
+
+fn given_value(setting: &Setting, matches: &ArgMatches) -> Option<Value> {
+    let name = setting.name;
+    Some(match setting.kind {
+        Kind::Duration(_) | Kind::Count(_) | Kind::Number(_) => (*matches.get_one::<u32>(name)?).into(),
+        Kind::Integer => (*matches.get_one::<i32>(name)?).into(),
+        Kind::Switch | Kind::OptionalBool => (*matches.get_one::<bool>(name)?).into(),
+        Kind::Flag => matches.get_flag(name).then_some(true)?.into(),
+        Kind::Text(_) | Kind::Choice(_) => matches.get_one::<String>(name)?.as_str().into(),
+        Kind::List(..) => matches.get_many::<String>(name)?.cloned().collect(),
+        Kind::Group(members) => given_value(members.first()?, matches).map(|_| given_values(members, matches))?,
+        Kind::Section(_) => return None,
+    })
+}
+
+/// The parser for the names that `--clear` accepts.
+pub(crate) fn clearable() -> PossibleValuesParser {
+    PossibleValuesParser::new(autoradio_settings::clearable())
 }
 
 impl Settings {
-    /// Those that are given, as sent.
-    pub(crate) fn to_wire(&self) -> MountSettings {
-        MountSettings {
-            burst_ms: self.burst,
-            hold_ms: self.hold,
-            max_listeners: self.max_listeners,
-            charset: self.charset.clone(),
-            source_timeout_ms: self.source_timeout,
-            chain: self.chain,
-            sid: self.sid,
-            hls_aac: self.hls_aac,
-            variants: self.variants.clone(),
-            public: self.public,
-            title: self.title.clone(),
-            description: self.description.clone(),
-            genre: self.genre.clone(),
-            url: self.url.clone(),
-            fallback: self.fallback.clone(),
-            fallback_after_ms: self.fallback_after,
-            silence_after_ms: self.silence_after,
-            relay: self.relay.to_wire(),
-            transcode: None,
-        }
-    }
-
-    fn is_set(&self, setting: &str) -> bool {
-        match setting {
-            "burst" => self.burst.is_some(),
-            "hold" => self.hold.is_some(),
-            "max-listeners" => self.max_listeners.is_some(),
-            "charset" => self.charset.is_some(),
-            "source-timeout" => self.source_timeout.is_some(),
-            "chain" => self.chain.is_some(),
-            "sid" => self.sid.is_some(),
-            "hls-aac" => self.hls_aac.is_some(),
-            "variants" => !self.variants.is_empty(),
-            "public" => self.public.is_some(),
-            "title" => self.title.is_some(),
-            "description" => self.description.is_some(),
-            "genre" => self.genre.is_some(),
-            "url" => self.url.is_some(),
-            "fallback" => !self.fallback.is_empty(),
-            "fallback-after" => self.fallback_after.is_some(),
-            "silence-after" => self.silence_after.is_some(),
-            "relay" => self.relay.to_wire().is_some(),
-            _ => false,
-        }
-    }
-
-    /// Whether an edit makes sense: something is to change, and nothing in two ways.
+    /// Checks that an edit changes something, and does not both set and clear a setting.
     pub(crate) fn check_edit(&self, username: Option<&str>, clear: &[String]) -> Result<(), String> {
-        if let Some(both) = clear.iter().find(|name| self.is_set(name)) {
-            return Err(format!("--{both} and --clear {both} contradict one another: give one of them"));
+        let json = Json::from(&self.0);
+        let given: Vec<_> = ALL.iter().filter(|it| it.value_in(json.object()).is_some()).map(|it| it.name).collect();
+        if let Some(both) = clear.iter().find(|name| given.contains(&name.as_str())) {
+            return Err(format!("--{both} and --clear {both} contradict each other: give only one of them"));
         }
-        if username.is_none() && clear.is_empty() && !SETTINGS.iter().any(|name| self.is_set(name)) {
+        if username.is_none() && clear.is_empty() && given.is_empty() {
             return Err("nothing to change: give a setting, such as --title TEXT or --clear title".into());
         }
         Ok(())
@@ -210,17 +138,59 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::RelaySettings;
+
     use super::*;
 
+    fn parse<M: Message>(line: &str) -> Result<M, Error> {
+        let command = Options::<M>::augment_args(Command::new("test").no_binary_name(true));
+        let matches = command.try_get_matches_from(line.split_whitespace())?;
+        Options::<M>::from_arg_matches(&matches).map(|options| options.0)
+    }
+
     #[test]
-    fn an_edit_changes_something_and_in_one_way() {
+    fn edit_must_change_something_without_contradiction() {
         let clear = |name: &str| vec![name.to_owned()];
-        let titled = Settings { title: Some("T".into()), ..Settings::default() };
+        let titled: Settings = Options(parse("--title T").unwrap());
         assert!(Settings::default().check_edit(None, &[]).is_err());
         assert!(titled.check_edit(None, &clear("title")).is_err());
         assert!(titled.check_edit(None, &clear("url")).is_ok());
         assert!(Settings::default().check_edit(Some("anna"), &[]).is_ok());
-        let silent = Settings { fallback: vec!["silence".into()], ..Settings::default() };
+        let silent: Settings = Options(parse("--fallback silence").unwrap());
         assert!(silent.check_edit(None, &[]).is_ok() && silent.check_edit(None, &clear("fallback")).is_err());
+    }
+
+    #[test]
+    fn options_of_every_kind_reach_the_message() {
+        let line = "--hold 2m --max-listeners 9 --sid 3 --hls-aac --public=false --chain false --genre Jazz \
+                    --fallback /a,/b --fallback silence --relay http://a.test --allow-private";
+        let expected = MountSettings {
+            hold_ms: Some(120_000),
+            max_listeners: Some(9),
+            sid: Some(3),
+            hls_aac: Some(true),
+            public: Some(false),
+            chain: Some(false),
+            genre: Some("Jazz".into()),
+            fallback: vec!["/a".into(), "/b".into(), "silence".into()],
+            relay: Some(RelaySettings { urls: vec!["http://a.test".into()], on_demand: false, allow_private: true }),
+            ..MountSettings::default()
+        };
+        assert_eq!(parse::<MountSettings>(line).unwrap(), expected);
+        assert_eq!(parse::<MountSettings>("").unwrap(), MountSettings::default());
+        let transcode: TranscodeSettings =
+            parse("--source /a --format vorbis --quality -1 --samplerate 48000").unwrap();
+        assert_eq!((transcode.codec.as_str(), transcode.quality), ("vorbis", Some(-1)));
+        assert_eq!((transcode.source.as_str(), transcode.samplerate_hz), ("/a", Some(48_000)));
+    }
+
+    #[test]
+    fn incomplete_or_invalid_options_are_rejected() {
+        for line in ["--relay-on-demand", "--allow-private", "--chain", "--sid -1", "--hold 30", "--source /a"] {
+            assert!(parse::<MountSettings>(line).is_err(), "{line}");
+        }
+        for line in ["--source /a", "--codec mp3", "--source /a --codec wav"] {
+            assert!(parse::<TranscodeSettings>(line).is_err(), "{line}");
+        }
     }
 }

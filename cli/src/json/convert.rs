@@ -1,8 +1,8 @@
-//! From the wire to JSON's structs: texts that are empty on the wire, and limits of 0, are not there.
+//! Converts API messages to the JSON structs. Empty strings and limits of 0 become `null`.
 
 use autoradio_proto::admin as wire;
 
-use super::{Mount, Node, Playing, Relay, Settings, Status, Transcode, playlist_urls};
+use super::{Mount, Node, Playing, Status, playlist_urls};
 use crate::on_air::playing_of;
 
 fn given(text: String) -> Option<String> {
@@ -82,7 +82,7 @@ impl From<wire::MountInfo> for Mount {
             user_agent: given(it.user_agent),
             dj: given(it.dj),
             fallback: given(it.fallback),
-            settings: it.settings.map(Into::into).unwrap_or_default(),
+            settings: (&it.settings.unwrap_or_default()).into(),
             followers: it.followers,
             listen_urls: it.listen_urls,
             source_url: given(it.source_url),
@@ -106,48 +106,4 @@ impl From<&wire::MountInfo> for Playing {
     }
 }
 
-impl From<wire::MountSettings> for Settings {
-    fn from(it: wire::MountSettings) -> Self {
-        Self {
-            burst_ms: it.burst_ms,
-            hold_ms: it.hold_ms,
-            max_listeners: it.max_listeners,
-            public: it.public.unwrap_or_default(),
-            title: it.title,
-            description: it.description,
-            genre: it.genre,
-            url: it.url,
-            charset: it.charset,
-            source_timeout_ms: it.source_timeout_ms,
-            chain: it.chain,
-            sid: it.sid,
-            fallback: it.fallback,
-            fallback_after_ms: it.fallback_after_ms,
-            silence_after_ms: it.silence_after_ms,
-            hls_aac: it.hls_aac.unwrap_or_default(),
-            variants: it.variants,
-            relay: it.relay.map(Into::into),
-            transcode: it.transcode.map(Into::into),
-        }
-    }
-}
-
-impl From<wire::RelaySettings> for Relay {
-    fn from(it: wire::RelaySettings) -> Self {
-        Self { urls: it.urls, on_demand: it.on_demand, allow_private: it.allow_private }
-    }
-}
-
-impl From<wire::TranscodeSettings> for Transcode {
-    fn from(it: wire::TranscodeSettings) -> Self {
-        Self {
-            source: it.source,
-            codec: it.codec,
-            bitrate_kbit_per_s: it.bitrate_kbit_per_s,
-            samplerate_hz: it.samplerate_hz,
-            channels: it.channels,
-            quality: it.quality,
-            stereo_mode: it.stereo_mode,
-        }
-    }
-}
+//~ given>non_empty limit>non_zero

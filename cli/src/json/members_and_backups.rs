@@ -1,4 +1,4 @@
-//! `node`, `restore` and `raft`.
+//! JSON output of the `node`, `restore` and `raft` commands.
 
 use autoradio_proto::keep as wire;
 use serde::Serialize;
@@ -15,11 +15,11 @@ pub(crate) struct Nodes {
 /// `node remove` and `node leave`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Removed {
-    /// Hexadecimal.
+    /// The node's id, in hexadecimal.
     removed_id: String,
-    /// Its name.
+    /// The node's name.
     removed_name: String,
-    /// How many vote without it.
+    /// The number of voters that remain.
     voters_left: u32,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Restored {
     node_id: String,
     /// The store's revision.
     revision: i64,
-    /// How many mounts there are.
+    /// The number of restored mounts.
     mounts: u32,
 }
 
@@ -52,23 +52,23 @@ impl From<wire::RestoreReply> for Restored {
 /// `raft recover`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Recovery {
-    /// Whether it was done, and not only told.
+    /// Whether the recovery was performed. `false` for a preview.
     done: bool,
-    /// The cluster that is given up, hexadecimal.
+    /// The id of the cluster that is abandoned, in hexadecimal.
     cluster_id: String,
     /// This node's name.
     name: String,
-    /// Who votes there.
+    /// The voters of the abandoned cluster.
     voters: Vec<Voter>,
-    /// The last entry that this node has.
+    /// The index of this node's last log entry.
     last_index: u64,
-    /// The store's revision here.
+    /// The store's revision on this node.
     revision: i64,
-    /// Once it is done, hexadecimal.
+    /// The new cluster's id in hexadecimal. `null` for a preview.
     new_cluster_id: Option<String>,
-    /// Once it is done, hexadecimal.
+    /// This node's new id in hexadecimal. `null` for a preview.
     new_node_id: Option<String>,
-    /// Where what was there is kept.
+    /// The directory to which the previous data was moved.
     kept_in: Option<String>,
 }
 
@@ -96,3 +96,5 @@ impl From<wire::RecoverReply> for Recovery {
         }
     }
 }
+
+//~ Removed>NodeRemoval Restored>RestoreResult some>non_empty

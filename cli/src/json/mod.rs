@@ -1,6 +1,6 @@
-//! The JSON that `-o json` prints: a contract with programs, apart from the wire so that each may change alone.
+//! The output of `-o json`. Programs depend on it, so it is separate from the API's messages and each can change alone.
 //!
-//! Names are snake_case with the unit last, numbers are numbers, and what is not there is `null`.
+//! Field names are snake_case and end in their unit. Numbers are JSON numbers, and absent values are `null`.
 
 mod convert;
 mod members_and_backups;
@@ -17,125 +17,125 @@ use crate::sanitize;
 pub(crate) struct Status {
     /// `healthy`, `degraded` or `unavailable`.
     pub(crate) health: String,
-    /// Whether a majority of the voters is in reach.
+    /// Whether a majority of the voters is reachable.
     pub(crate) quorum: bool,
     /// Number of voters.
     pub(crate) voters: u32,
     /// How many more voters can fail without losing the majority.
     pub(crate) can_lose: u32,
-    /// What is wrong and what to do, the gravest first.
+    /// Each problem with its fix, most severe first.
     pub(crate) problems: Vec<String>,
-    /// What works, and what does not, while there is no majority.
+    /// A sentence on what still works without a majority.
     pub(crate) without_majority: Option<String>,
-    /// Hexadecimal.
+    /// The cluster's id, in hexadecimal.
     pub(crate) cluster_id: String,
     /// The cluster's domain.
     pub(crate) domain: Option<String>,
-    /// Name of the node that answered.
+    /// The name of the node that responded.
     pub(crate) answered_by: String,
-    /// The store's revision there.
+    /// The store's revision on that node.
     pub(crate) revision: i64,
     /// All nodes.
     pub(crate) nodes: Vec<Node>,
-    /// All mounts, by name.
+    /// All mounts, sorted by name.
     pub(crate) mounts: Vec<Mount>,
 }
 
 /// A node.
 #[derive(Debug, Serialize)]
 pub(crate) struct Node {
-    /// Hexadecimal.
+    /// The node's id, in hexadecimal.
     id: String,
-    /// Its name, or its id while it has none.
+    /// The node's name, or its id while it has no name.
     name: String,
     /// `leader`, `voter`, `learner` or `joining`.
     role: String,
-    /// `ok`, `drained` or `silent`.
+    /// `ok`, `drained` or `silent` (unreachable).
     state: String,
-    /// Listeners that it serves.
+    /// The number of connected listeners.
     listeners: u32,
-    /// What it sends now.
+    /// The current outgoing traffic.
     sent_bytes_per_s: u64,
-    /// The most it may send.
+    /// The node's bandwidth limit.
     bwlimit_mbit_per_s: Option<u32>,
-    /// The most listeners that it serves.
+    /// The node's listener limit.
     max_clients: Option<u32>,
-    /// `running`, `off` or what is wrong with its Icecast.
+    /// The state of the local Icecast: `running`, `off` or an error message.
     icecast: Option<String>,
-    /// `serving`, `idle` (there is no domain), `off`, or why it does not answer DNS.
+    /// The state of the DNS server: `serving`, `idle` (no domain is set), `off` or an error message.
     dns: Option<String>,
-    /// The program that makes transcoding mounts, with its version.
+    /// The name and version of the transcoding program.
     transcoder: Option<String>,
-    /// The codecs that it encodes.
+    /// The codecs that the transcoder can encode.
     encodes: Vec<String>,
     /// The daemon's version.
     version: Option<String>,
-    /// Since the daemon started.
+    /// The time since the daemon started.
     uptime_s: u64,
-    /// Where other nodes reach it.
+    /// The URLs at which other nodes connect.
     peer_urls: Vec<String>,
-    /// Where listeners reach it.
+    /// The addresses at which listeners connect.
     public_ips: Vec<String>,
-    /// Since it was last heard.
+    /// The time since the node was last seen.
     heard_ms: Option<u64>,
-    /// Its front.
+    /// The URL of the node's HTTP server.
     url: String,
-    /// Names of the nodes that do not reach its port for other nodes.
+    /// The names of the nodes that cannot reach this node's peer port.
     unreached_by: Vec<String>,
-    /// Round-trip time between it and the node that responded.
+    /// The round-trip time between this node and the node that responded.
     rtt_ms: Option<u32>,
     /// Packets lost per million between the two, in the worse direction.
     loss_ppm: Option<u32>,
-    /// How far its slowest copy of a mount is behind.
+    /// How far the node's slowest copy of a mount lags behind the origin.
     replication_lag_ms: Option<u32>,
-    /// How many Raft log entries fewer than the most advanced node it has applied.
+    /// How many Raft log entries the node lags behind the most advanced node.
     log_lag_entries: Option<u64>,
-    /// The links to it that cannot carry their streams.
+    /// The links to this node that cannot carry their streams.
     link_problems: Vec<String>,
 }
 
 /// A mount.
 #[derive(Debug, Serialize)]
 pub(crate) struct Mount {
-    /// Its path.
+    /// The mount's path.
     name: String,
-    /// The source's user.
+    /// The username with which sources log in.
     username: String,
-    /// Name of the node that the source is connected to; `null` while it is silent.
+    /// The name of the node that the source is connected to. `null` without a source.
     origin: Option<String>,
-    /// Whether nothing comes in from there: its encoder is waited for.
+    /// Whether no audio arrives from the origin, so that the mount is waiting for its encoder.
     waiting: bool,
-    /// Number of the source's lease.
+    /// The epoch of the current claim.
     epoch: u64,
-    /// The codec.
+    /// The codec detected in the stream.
     codec: Option<String>,
-    /// As the source said.
+    /// The content type that the source declared.
     content_type: Option<String>,
-    /// As measured.
+    /// The measured bit rate.
     bitrate_bits_per_s: u64,
     /// Listeners in the whole cluster.
     listeners: u32,
-    /// What is on air now.
+    /// The current song title.
     title: Option<String>,
     /// The source's address.
     source: Option<String>,
-    /// The source's program.
+    /// The source's `User-Agent`.
     user_agent: Option<String>,
-    /// The dj that sends; `null`: the mount's own user.
+    /// The DJ who is sending. `null` for the mount's own user.
     dj: Option<String>,
-    /// What is heard in place of a source.
+    /// The fallback that is playing.
     fallback: Option<String>,
     /// What listeners hear, since when, and why.
     playing: Playing,
-    /// As set; what is `null` is at its default.
-    settings: Settings,
+    /// The configured settings. `null` means that the default applies.
+    settings: autoradio_settings::Json,
     /// Names of the nodes that hold a copy.
     followers: Vec<String>,
-    /// Where to listen.
+    /// The stream URLs for listeners.
     listen_urls: Vec<String>,
-    /// The same as playlists.
+    /// The M3U playlist for each stream URL.
     playlist_urls: Vec<String>,
-    /// Where the encoder sends to.
+    /// The URL for encoders.
     source_url: Option<String>,
 }
 
@@ -158,73 +158,10 @@ pub(crate) struct Playing {
     waiting_sources: Vec<String>,
 }
 
-/// A mount's settings.
-#[derive(Debug, Default, Serialize)]
-pub(crate) struct Settings {
-    /// Audio that a new listener gets at once.
-    burst_ms: Option<u32>,
-    /// How long listeners are kept without a source.
-    hold_ms: Option<u32>,
-    /// The most listeners.
-    max_listeners: Option<u32>,
-    /// Whether directories may list it.
-    public: bool,
-    /// The stream's name.
-    title: Option<String>,
-    /// What it is about.
-    description: Option<String>,
-    /// Its genre.
-    genre: Option<String>,
-    /// Its web site.
-    url: Option<String>,
-    /// The charset of titles that are not UTF-8 and name none.
-    charset: Option<String>,
-    /// How long a source may send nothing.
-    source_timeout_ms: Option<u32>,
-    /// Whether Ogg is sent as a chain.
-    chain: Option<bool>,
-    /// Its stream id in SHOUTcast's addresses.
-    sid: Option<u32>,
-    /// What is heard while no source sends: mounts, or `silence`.
-    fallback: Vec<String>,
-    /// How long the source is away before that.
-    fallback_after_ms: Option<u32>,
-    /// How long its sound may be silent.
-    silence_after_ms: Option<u32>,
-    /// Whether its HLS is transcoded to AAC.
-    hls_aac: bool,
-    /// Other mounts of the same programme.
-    variants: Vec<String>,
-    /// Where it is fetched from.
-    relay: Option<Relay>,
-    /// What it is made of.
-    transcode: Option<Transcode>,
-}
-
-/// Where a mount is fetched from.
-#[derive(Debug, Serialize)]
-pub(crate) struct Relay {
-    urls: Vec<String>,
-    on_demand: bool,
-    allow_private: bool,
-}
-
-/// What a mount is made of.
-#[derive(Debug, Serialize)]
-pub(crate) struct Transcode {
-    source: String,
-    codec: String,
-    bitrate_kbit_per_s: Option<u32>,
-    samplerate_hz: Option<u32>,
-    channels: Option<u32>,
-    quality: Option<i32>,
-    stereo_mode: Option<String>,
-}
-
 /// `list-mounts`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Mounts {
-    /// By name.
+    /// All mounts, sorted by name.
     pub(crate) mounts: Vec<Mount>,
 }
 
@@ -233,7 +170,7 @@ pub(crate) struct Mounts {
 pub(crate) struct OneMount {
     /// The mount.
     pub(crate) mount: Mount,
-    /// The source's password, only when it was made.
+    /// The source password. Present only when it has just been generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) password: Option<String>,
 }
@@ -241,49 +178,49 @@ pub(crate) struct OneMount {
 /// `delete-mount`, `dj delete`, `user delete`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Deleted {
-    /// The mount's path, or a name.
+    /// The mount's path, or the name of the DJ or user.
     pub(crate) deleted: String,
 }
 
 /// `drain` and `undrain`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Drained {
-    /// As given.
+    /// The node's name or id, as given on the command line.
     pub(crate) node: String,
-    /// What it is now.
+    /// Whether the node is now drained.
     pub(crate) drained: bool,
 }
 
 /// `version`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Version {
-    /// Of radioctl.
+    /// radioctl's version.
     pub(crate) version: &'static str,
 }
 
-/// An error, on standard error.
+/// An error, printed on standard error.
 #[derive(Debug, Serialize)]
 pub(crate) struct Failure {
-    /// What it is.
+    /// The error's code and message.
     pub(crate) error: Fault,
 }
 
-/// What went wrong.
+/// The details of an error.
 #[derive(Debug, Serialize)]
 pub(crate) struct Fault {
     /// The exit code's name.
     pub(crate) code: &'static str,
-    /// For people.
+    /// The human-readable message.
     pub(crate) message: String,
 }
 
-/// Text for a program: several lines, or one.
+/// Serializes a value, either indented or on one line.
 pub(crate) fn text(value: &impl Serialize, one_line: bool) -> String {
     let written = if one_line { serde_json::to_string(value) } else { serde_json::to_string_pretty(value) };
     sanitize::json(&written.expect("these structs have string keys and no fallible parts"))
 }
 
-/// Where to listen, as playlists.
+/// The URL of the M3U playlist for each of the mount's stream URLs.
 pub(crate) fn playlist_urls(mount: &wire::MountInfo) -> Vec<String> {
     mount.listen_urls.iter().map(|url| format!("{url}.m3u")).collect()
 }
@@ -293,7 +230,7 @@ mod tests {
     use super::*;
     use crate::render::example;
 
-    /// Programs read it: fields are added, never renamed or removed.
+    /// Programs depend on this output: fields may be added, but never renamed or removed.
     #[test]
     fn the_contract() {
         let status =
@@ -301,3 +238,5 @@ mod tests {
         insta::assert_snapshot!(text(&Status::from(status), false));
     }
 }
+
+//~ Deleted>Deletion Drained>DrainState Fault>ErrorDetails written>serialized

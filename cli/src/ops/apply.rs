@@ -1,4 +1,4 @@
-//! `apply` and `import`: from a file to the mounts that are wanted. The node works out the difference.
+//! `apply` and `import`: read the wanted mounts from a file and send them. The node computes the changes.
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
@@ -12,22 +12,20 @@ use crate::{
     command::{Outcome, Session},
     error::{CliError, Effect},
     exit::Exit,
-    input,
-    mount_settings::SETTINGS,
-    render,
+    input, render,
 };
 
 /// The limit for a mounts file or an `icecast.xml`: 10,000 mounts of 1,600 bytes each.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Added to the timeout for each mount: a slow disk takes a third of a second for a transaction of 64.
 const TIME_PER_MOUNT: Duration = Duration::from_millis(5);
-/// Added to the timeout for each different password, which the node hashes slowly on purpose.
+/// Added to the timeout for each distinct password, because password hashing is deliberately slow.
 const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);
 
 impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
         let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(unfit(file))?;
-        let known_settings = SETTINGS.map(String::from).into();
+        let known_settings = autoradio_settings::clearable().map(String::from).collect();
         self.send("apply", ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false }, &[]).await
     }
 
@@ -82,3 +80,5 @@ fn object(change: &MountChange) -> Value {
 fn some(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }
+
+//~ unfit>invalid_file patient>session some>non_empty object>change_to_json written>to_json what>command more>extra_mounts

@@ -1,4 +1,5 @@
-//! `mounts.toml`: a table for each mount. Its keys are read by `create-mount`'s own definitions, as if they were options. Pure.
+//! Parses a mounts file, which has one TOML table per mount. Each key is parsed as the `create-mount` option of the
+//! same name. No IO.
 
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, MountSettings, WantedMount};
 use autoradio_runtime::input;
@@ -8,8 +9,8 @@ use toml_parser::{Source, lexer::TokenKind};
 
 use crate::mount_settings::{Settings, TranscodeArgs};
 
-pub(super) const HELP: &str = r#"The file has a table for each mount, with create-mount's options as keys. A setting that is not
-given is at its default; passwords and djs stay as they are.
+pub(super) const HELP: &str = r#"The file has one table per mount, with the options of create-mount as keys. A setting that is
+omitted is reset to its default. Passwords and DJs are not changed.
 
   ["/live.ogg"]
   title = "Radio X"
@@ -27,7 +28,7 @@ const TABLES_MAX: usize = 200_000;
 /// The most values in a list. No setting takes more than eight.
 const VALUES_MAX: usize = 1_000;
 
-/// The mounts in a file, or what is wrong with it.
+/// Parses the mounts in a file.
 pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
     let text = input::decode(bytes).map_err(|error| error.to_string())?;
     check_complexity(&text)?;
@@ -36,19 +37,20 @@ pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
         let line = before.filter(|byte| **byte == b'\n').count();
         format!("line {}: {}{}", line + 1, error.message(), paste_hint(text.lines().nth(line).unwrap_or_default()))
     })?;
-    // What a program leaves that failed to write it; with --prune, that would be the end of the station.
+    // A program that fails to write the file often leaves it empty. With --prune, that would delete every mount.
     if all.is_empty() {
-        return Err("it names no mount; see radioctl apply --help".into());
+        return Err("the file defines no mounts; see radioctl apply --help".into());
     }
     check_count(all.len())?;
     let one = |(name, value): (String, Value)| match value {
         Value::Table(table) if name.starts_with('/') => mount(&name, table),
-        _ => Err(format!("{name} is no mount; begin each with a line such as [\"/live.mp3\"]")),
+        _ => Err(format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]")),
     };
     all.into_iter().map(one).collect()
 }
 
-/// Names what text copied from a web page or a chat often has, and the parser's message does not show.
+/// A hint about characters that are common in text pasted from a web page or chat, and that the parser's error does not
+/// show.
 fn paste_hint(line: &str) -> &'static str {
     if line.contains('\u{a0}') {
         "; the line has a no-break space: replace it with a plain space"
@@ -71,7 +73,7 @@ fn check_complexity(text: &str) -> Result<(), String> {
         ));
         if index >= TOKENS_MAX || tables > TABLES_MAX {
             return Err(format!(
-                "it has more than the limit of {TOKENS_MAX} TOML tokens, or {TABLES_MAX} tables and lists; check that it is the right file, or split it"
+                "the file exceeds the limit of {TOKENS_MAX} TOML tokens, or {TABLES_MAX} tables and lists; check that it is the right file, or split it"
             ));
         }
     }
@@ -80,18 +82,18 @@ fn check_complexity(text: &str) -> Result<(), String> {
 
 pub(super) fn check_count(mounts: usize) -> Result<(), String> {
     if mounts > APPLY_MOUNTS_MAX {
-        return Err(format!("it has {mounts} mounts, more than the limit of {APPLY_MOUNTS_MAX}; split it"));
+        return Err(format!("the file has {mounts} mounts, more than the limit of {APPLY_MOUNTS_MAX}; split it"));
     }
     Ok(())
 }
 
-/// One mount, of its table.
+/// Parses one mount from its table.
 pub(super) fn mount(name: &str, mut table: Table) -> Result<WantedMount, String> {
     let of_mount = |why| format!("{name}: {why}");
     let username = table.remove("username").map(|value| text("username", &value)).transpose().map_err(of_mount)?;
     let transcode = match table.remove("transcode") {
         Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table).map_err(of_mount)?.to_wire()),
-        Some(_) => return Err(of_mount("transcode is a table, with source and codec".into())),
+        Some(_) => return Err(of_mount("transcode must be a table with source and codec".into())),
         None => None,
     };
     let settings = Some(MountSettings { transcode, ..options::<Settings>(&table).map_err(of_mount)?.to_wire() });
@@ -100,14 +102,14 @@ pub(super) fn mount(name: &str, mut table: Table) -> Result<WantedMount, String>
 
 fn options<T: Args>(table: &Table) -> Result<T, String> {
     let command = T::augment_args(Command::new("mount").no_binary_name(true).disable_help_flag(true));
-    // Lists are TOML's here, and a URL may have a comma.
+    // A file uses TOML arrays for lists, so a comma in a URL must not split it.
     let command = command.mut_args(|option| option.value_delimiter(None));
     let mut words = Vec::new();
     for (key, value) in table {
         let key = key.replace('_', "-");
         let Some(option) = command.get_arguments().find(|option| option.get_long() == Some(&key)) else {
             let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_long).collect();
-            return Err(format!("there is no setting {key}; there are {}", known.join(", ")));
+            return Err(format!("unknown setting {key}; valid settings are {}", known.join(", ")));
         };
         let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
         if values.len() > VALUES_MAX {
@@ -123,7 +125,7 @@ fn options<T: Args>(table: &Table) -> Result<T, String> {
         }
     }
     command.try_get_matches_from(words).and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
-        // Its first paragraph: the rest is about command lines.
+        // Keep only the first paragraph. The rest is advice about command lines.
         let error = error.to_string();
         let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
         reason.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -181,13 +183,13 @@ mod tests {
     #[test]
     fn mistakes_are_named() {
         for (file, said) in [
-            ("", "names no mount"),
+            ("", "defines no mounts"),
             ("['/a']\ntitle = ", "line 2"),
             ("['/a']\ntitle\u{a0}= 'x'", "no-break space"),
             ("['/a']\ntitle = “x”", "typographic quotes"),
             ("```toml\n['/a']\n```", "code fence"),
-            ("[live]", "live is no mount"),
-            ("['/a']\ntitel = 'x'", "/a: there is no setting titel; there are burst"),
+            ("[live]", "live is not a mount"),
+            ("['/a']\ntitel = 'x'", "/a: unknown setting titel; valid settings are burst"),
             ("['/a']\nhold = 30", "missing unit"),
             ("['/a']\ntranscode = { codec = 'mp3' }", "source"),
         ] {
@@ -196,3 +198,5 @@ mod tests {
         }
     }
 }
+
+//~ of_mount>with_name why>reason said>expected one>parse_entry truth>flag the_file_of_the_help_and_every_kind_of_value_are_read>help_example_and_all_value_types_are_parsed mistakes_are_named>errors_name_the_mistake

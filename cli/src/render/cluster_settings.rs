@@ -1,17 +1,17 @@
-//! Settings that all nodes share.
+//! Text output for cluster settings.
 
 use autoradio_proto::admin::SettingInfo;
 
 use super::table::pairs;
 use crate::sanitize;
 
-/// `cluster show`.
+/// The output of `cluster show`.
 pub(crate) fn settings(settings: &[SettingInfo]) -> String {
     let rows: Vec<_> = settings.iter().map(|info| (info.name.as_str(), setting(info))).collect();
-    pairs(&rows) + "\nChange one for all nodes: radioctl cluster set NAME VALUE\n"
+    pairs(&rows) + "\nTo change a setting on all nodes: radioctl cluster set NAME VALUE\n"
 }
 
-/// A value, and whether it is the default.
+/// A setting's value, marked if it is the default.
 pub(crate) fn setting(info: &SettingInfo) -> String {
     let value = if info.value.is_empty() { "none".into() } else { sanitize::line(&info.value) };
     if info.is_default { format!("{value} (default)") } else { value }
@@ -35,7 +35,9 @@ mod tests {
           nameservers  none (default)
           hold         30s (default)
 
-        Change one for all nodes: radioctl cluster set NAME VALUE
+        To change a setting on all nodes: radioctl cluster set NAME VALUE
         ");
     }
 }
+
+//~ values_and_defaults_are_told_apart>defaults_are_marked

@@ -6,6 +6,7 @@ mod files;
 mod links;
 mod members_and_backups;
 mod mount;
+mod mount_settings;
 mod ops;
 mod people;
 mod playing;

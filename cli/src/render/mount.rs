@@ -1,17 +1,16 @@
-//! Mounts: all of them, one, and one's new password.
+//! Text output for mounts: the list, one mount's details, and encoder instructions with a new password.
 
-use std::time::Duration;
-
-use autoradio_proto::admin::{MountInfo, MountSettings, RelaySettings, TranscodeSettings};
+use autoradio_proto::admin::MountInfo;
 use autoradio_text::shell;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    Look,
+    Look, mount_settings,
     playing::{self, playing_sentence},
     table::{Column, pairs, table},
     units::{count, kbit},
 };
-use crate::{duration, json::playlist_urls, on_air::playing_of, sanitize};
+use crate::{json::playlist_urls, on_air::playing_of, sanitize};
 
 /// All mounts, and a sentence for each that is impaired or has a waiting source.
 pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
@@ -22,11 +21,11 @@ pub(crate) fn list(mounts: &[MountInfo], look: Look) -> String {
     overview(mounts, look) + &playing::warnings(mounts.iter().filter(is_notable).map(playing_sentence), look)
 }
 
-/// All mounts, a line each.
+/// A table with one row per mount.
 pub(super) fn overview<'a>(mounts: impl IntoIterator<Item = &'a MountInfo>, look: Look) -> String {
     let mut mounts = mounts.into_iter().peekable();
     if mounts.peek().is_none() {
-        return "No mounts yet. Make one: radioctl create-mount /live.mp3\n".into();
+        return "No mounts yet. Create one: radioctl create-mount /live.mp3\n".into();
     }
     let columns = [
         ("MOUNT", Column::Cut),
@@ -45,7 +44,7 @@ pub(super) fn overview<'a>(mounts: impl IntoIterator<Item = &'a MountInfo>, look
     table(look, &columns, mounts.map(row).collect())
 }
 
-/// One mount, as it is and as it is set.
+/// One mount's state, settings and URLs.
 pub(crate) fn show(mount: &MountInfo) -> String {
     let mut out = format!("{}\n", sanitize::line(&mount.name));
     let playing = playing_of(mount);
@@ -61,25 +60,27 @@ pub(crate) fn show(mount: &MountInfo) -> String {
     rows.push(("listeners", count(mount.listeners)));
     out += &pairs(&rows);
     out += "\nSettings\n";
-    out += &pairs(&settings(&mount.username, &mount.settings.clone().unwrap_or_default()));
+    let mut settings = vec![("user", mount.username.clone())];
+    settings.extend(mount_settings::rows(&mount.settings.clone().unwrap_or_default()));
+    out += &pairs(&settings);
     out + &urls(mount)
 }
 
 /// A new mount with its password.
 pub(crate) fn created(mount: &MountInfo, password: &str) -> String {
-    let made = format!("{} is ready: send to any node, listen at any node.\n", sanitize::line(&mount.name));
+    let made = format!("{} is ready. Encoders and listeners can connect to any node.\n", sanitize::line(&mount.name));
     if mount.settings.as_ref().is_some_and(|settings| settings.relay.is_some() || settings.transcode.is_some()) {
         return made + &listeners(mount) + &before_delegation(mount);
     }
     made + &encoder(mount, password, &reset_by(mount)) + &listeners(mount) + &before_delegation(mount)
 }
 
-/// What to write while nobody outside knows the domain: most make their first mount before they delegate it.
+/// A hint to use a node's address. Most people create their first mount before they delegate the domain.
 fn before_delegation(mount: &MountInfo) -> String {
     let server = |url| server_of(url).map(|(host, _)| host);
     match (server(&mount.source_url), server(&mount.node_url)) {
         (Some(domain), Some(node)) => format!(
-            "\nUntil {} is delegated to the nodes, write the name or the address of a node in its place: {}\n",
+            "\nUntil {} is delegated to the nodes, use a node's name or address instead, such as {}\n",
             sanitize::line(&domain),
             sanitize::line(&node)
         ),
@@ -90,15 +91,14 @@ fn before_delegation(mount: &MountInfo) -> String {
 /// A mount with its new password.
 pub(crate) fn reset(mount: &MountInfo, password: &str) -> String {
     let name = sanitize::line(&mount.name);
-    format!("{name} has a new password; the old one is not taken any more.\n")
-        + &encoder(mount, password, &reset_by(mount))
+    format!("{name} has a new password; the old one no longer works.\n") + &encoder(mount, password, &reset_by(mount))
 }
 
 fn reset_by(mount: &MountInfo) -> String {
     format!("radioctl reset-password {}", shell::quote(&mount.name))
 }
 
-/// What an encoder needs; `lost` says what to do where the password is lost.
+/// The settings to enter in an encoder. `lost` is the command that replaces a lost password.
 pub(super) fn encoder(mount: &MountInfo, password: &str, lost: &str) -> String {
     let mut rows = vec![("user", mount.username.clone()), ("password", password.to_owned())];
     if let Some((server, port)) = server_of(&mount.source_url) {
@@ -107,16 +107,16 @@ pub(super) fn encoder(mount: &MountInfo, password: &str, lost: &str) -> String {
     if let Some(icecast) = icecast_url(mount, &mount.source_url, password) {
         rows.push(("as URL", icecast));
     }
-    let once = "The password is shown this once: only its hash is kept.";
-    format!("\nEncoder (Icecast 2)\n{}  {once}\n  Lost? {lost}\n{}", pairs(&rows), ffmpeg(mount, password))
+    let once = "The password is shown only once, because only its hash is stored.";
+    format!("\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {lost}\n{}", pairs(&rows), ffmpeg(mount, password))
 }
 
-/// A command that sends, and goes on sending when the node dies that it is connected to: ffmpeg ends then.
+/// A shell loop that streams with ffmpeg. The loop is needed because ffmpeg exits when its node dies.
 fn ffmpeg(mount: &MountInfo, password: &str) -> String {
-    // By the domain there is one URL, behind which are the nodes that live; else one for each node.
+    // With a domain there is one URL, which resolves to the live nodes. Otherwise there is one URL per node.
     let urls = mount.listen_urls.iter().filter_map(|url| icecast_url(mount, url, password));
     let urls: Vec<_> = urls.map(shell::quote).collect();
-    // Without a time limit it does not notice for minutes that a machine has lost its power.
+    // Without `-rw_timeout`, ffmpeg takes minutes to notice that a machine has lost power.
     let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", output_options(&mount.name));
     let turn = match urls.as_slice() {
         [] => return String::new(),
@@ -124,12 +124,12 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
         urls => format!("for url in {}; do {send} \"$url\"; done", urls.join(" ")),
     };
     format!(
-        "\nffmpeg ends when its node does; in a loop it comes back by itself, as butt, Mixxx and liquidsoap do:\n  \
+        "\nffmpeg exits if its node dies. This loop makes it reconnect, as butt, Mixxx and liquidsoap do:\n  \
          while sleep 1; do {turn}; done\n"
     )
 }
 
-/// What ffmpeg makes of a mount by its name.
+/// ffmpeg's output options for the format that the mount's extension implies.
 fn output_options(name: &str) -> &'static str {
     match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
         "ogg" | "oga" => "-c:a libvorbis -b:a 128k -content_type application/ogg -f ogg",
@@ -168,10 +168,10 @@ fn on_air(mount: &MountInfo) -> String {
         return "no source".into();
     }
     if mount.waiting {
-        return format!("waiting for its encoder, which was at {}", mount.origin);
+        return format!("waiting for its encoder, which was connected to {}", mount.origin);
     }
     if !mount.fallback.is_empty() {
-        return format!("no source: {} is heard, from {}", mount.fallback, mount.origin);
+        return format!("no source: the fallback {} is heard (origin {})", mount.fallback, mount.origin);
     }
     let from = said(" from ", &mount.source).map_or_else(String::new, |(word, source)| format!("{word}{source}"));
     let by = said("", &mount.user_agent).map_or_else(String::new, |(_, agent)| format!(" ({agent})"));
@@ -180,7 +180,7 @@ fn on_air(mount: &MountInfo) -> String {
 }
 
 fn codec(mount: &MountInfo) -> String {
-    // A codec of constant bit rate says it itself.
+    // The description of a constant-bit-rate codec already includes the bit rate.
     let known = mount.bitrate_bits_per_s == 0 || mount.codec.ends_with("kbit/s");
     let bitrate = if known { String::new() } else { kbit(mount.bitrate_bits_per_s) };
     let both = format!("{} {bitrate}", mount.codec);
@@ -191,50 +191,7 @@ fn said<'a>(name: &'a str, value: &str) -> Option<(&'a str, String)> {
     (!value.is_empty()).then(|| (name, value.to_owned()))
 }
 
-fn settings(username: &str, settings: &MountSettings) -> Vec<(&'static str, String)> {
-    let time = |ms: Option<u32>| ms.map(|ms| duration::show(Duration::from_millis(ms.into())));
-    let or_default = |value: Option<String>| value.unwrap_or_else(|| "default".into());
-    let mut rows = vec![
-        ("user", username.to_owned()),
-        ("burst", or_default(time(settings.burst_ms))),
-        ("hold", or_default(time(settings.hold_ms))),
-        ("max-listeners", settings.max_listeners.map_or_else(|| "no limit".into(), count)),
-        ("public", if settings.public == Some(true) { "yes".into() } else { "no".into() }),
-    ];
-    let texts = [
-        ("title", &settings.title),
-        ("description", &settings.description),
-        ("genre", &settings.genre),
-        ("url", &settings.url),
-        ("charset", &settings.charset),
-        ("source-timeout", &time(settings.source_timeout_ms)),
-        ("chain", &settings.chain.map(|chain| chain.to_string())),
-        ("sid", &settings.sid.map(|sid| sid.to_string())),
-        ("hls-aac", &settings.hls_aac.map(|is_set| is_set.to_string())),
-    ];
-    rows.extend(texts.into_iter().filter_map(|(name, text)| text.clone().map(|text| (name, text))));
-    rows.extend(said("variants", &settings.variants.join(", ")));
-    rows.extend(said("fallback", &settings.fallback.join(", ")));
-    rows.extend(time(settings.fallback_after_ms).map(|time| ("fallback-after", time)));
-    rows.extend(time(settings.silence_after_ms).map(|time| ("silence-after", time)));
-    if let Some(RelaySettings { urls, on_demand, allow_private }) = &settings.relay {
-        let on_demand = if *on_demand { ", on demand" } else { "" };
-        let private = if *allow_private { ", private addresses allowed" } else { "" };
-        rows.push(("relay", format!("{}{on_demand}{private}", urls.join(", "))));
-    }
-    rows.extend(settings.transcode.as_ref().map(|made| ("made of", made_of(made))));
-    rows
-}
-
-fn made_of(made: &TranscodeSettings) -> String {
-    let mut text = format!("{} as {}", made.source, made.codec);
-    let numbers = [(made.bitrate_kbit_per_s, "kbit/s"), (made.samplerate_hz, "Hz"), (made.channels, "channels")];
-    numbers.iter().filter_map(|(n, unit)| Some(format!(", {} {unit}", (*n)?))).for_each(|part| text += &part);
-    text += &made.quality.map_or_else(String::new, |quality| format!(", quality {quality}"));
-    text + &made.stereo_mode.as_ref().map_or_else(String::new, |mode| format!(", {mode}"))
-}
-
-/// Host and port of an HTTP URL, as encoders ask for them.
+/// The host and port of an HTTP URL, which encoders take as separate fields.
 fn server_of(url: &str) -> Option<(String, String)> {
     let authority = url.strip_prefix("http://")?.split('/').next()?;
     let (host, port) = match authority.rsplit_once(':') {
@@ -244,16 +201,16 @@ fn server_of(url: &str) -> Option<(String, String)> {
     (!host.is_empty()).then(|| (host.trim_matches(['[', ']']).to_owned(), port.to_owned()))
 }
 
-/// What ffmpeg takes for a mount's URL.
+/// The `icecast://` URL, with credentials, that ffmpeg needs.
 fn icecast_url(mount: &MountInfo, url: &str, password: &str) -> Option<String> {
     let rest = url.strip_prefix("http://")?;
     Some(format!("icecast://{}:{}@{rest}", escape(&mount.username), escape(password)))
 }
 
-/// Percent-escapes what has a meaning in a URL's user part.
+/// Percent-encodes text for the user information of a URL.
 fn escape(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ENCODED).to_string()
 }
 
 #[cfg(test)]
@@ -272,7 +229,7 @@ mod tests {
         insta::assert_snapshot!(reset(&mount, "tT4kNq7wXc2LmR9dVfaH"));
     }
 
-    /// One without a domain: whichever node dies, the loop goes on to the next.
+    /// Without a domain, the loop must move on to the next node when one dies.
     #[test]
     fn a_loop_over_all_nodes_sends_what_the_mount_is_called() {
         let listen_urls = vec!["http://192.0.2.1/talk.ogg".into(), "http://192.0.2.2/talk.ogg".into()];
@@ -293,7 +250,7 @@ mod tests {
     fn a_mount_that_waits_for_its_encoder_is_not_on_air() {
         let mount = MountInfo { waiting: true, ..example::on_air() };
         assert!(!is_on_air(&mount) && is_on_air(&example::on_air()));
-        assert!(show(&mount).contains("waiting for its encoder, which was at host2"));
+        assert!(show(&mount).contains("waiting for its encoder, which was connected to host2"));
     }
 
     #[test]
@@ -321,3 +278,5 @@ mod tests {
         assert_eq!(server_of(""), None);
     }
 }
+
+//~ said>row_if_set made#0>headline reset_by>reset_command lost>reset_hint turn>loop_body before_delegation>delegation_hint server_of>host_and_port a_loop_over_all_nodes_sends_what_the_mount_is_called>ffmpeg_loop_covers_all_nodes_and_matches_the_extension servers_have_hosts_and_ports>host_and_port_are_parsed

@@ -1,4 +1,4 @@
-//! Settings that all nodes share.
+//! The RPCs that list and change cluster settings.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{Command, PutRequest, Setting, Settings};
@@ -9,7 +9,7 @@ use tonic::Status;
 
 use super::error::from_raft;
 
-/// One as it is in force at a node with these options.
+/// A setting's effective value: the stored one, else the one from this node's options, else the default.
 fn info(setting: Setting, kept: &Settings, given: &Settings) -> SettingInfo {
     let decided = kept.get(&setting).or_else(|| given.get(&setting));
     SettingInfo {
@@ -20,13 +20,13 @@ fn info(setting: Setting, kept: &Settings, given: &Settings) -> SettingInfo {
     }
 }
 
-/// All of them.
+/// Lists every setting with its effective value.
 pub(super) fn list(raft: &RaftHandle) -> ListSettingsReply {
     let kept = raft.catalog().settings;
     ListSettingsReply { settings: Setting::ALL.into_iter().map(|it| info(it, &kept, raft.given())).collect() }
 }
 
-/// Changes one for all nodes; an empty value is for the default.
+/// Changes a setting for all nodes. An empty value selects the default.
 pub(super) async fn set(raft: &RaftHandle, asker: &Asker, name: &str, value: &str) -> Result<SettingInfo, Status> {
     let setting = Setting::named(name).map_err(Status::invalid_argument)?;
     let shown = redact::urls_in(value);
@@ -39,3 +39,5 @@ pub(super) async fn set(raft: &RaftHandle, asker: &Asker, name: &str, value: &st
     raft.propose_as(asker, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))
 }
+
+//~ kept>stored given#0>options decided>configured shown>redacted asker>caller

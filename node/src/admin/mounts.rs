@@ -1,9 +1,9 @@
-//! Changes to mounts: transactions on their keys, so that two administrators never overwrite each other unseen.
+//! Changes mounts with transactions on their keys, so that concurrent changes never overwrite each other.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, PutRequest,
-    RangeRequest, Response as Answer, Revision, TxnRequest,
+    RangeRequest, Response, Revision, TxnRequest,
 };
 use autoradio_text::shell;
 use bytes::Bytes;
@@ -11,19 +11,19 @@ use tonic::Status;
 
 use super::error::{from_raft, from_refusal, no_mount};
 
-/// How often a change is made anew when another one came between.
+/// How many times a change is attempted when it conflicts with a concurrent one.
 pub(super) const TRIES: usize = 5;
 
 pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { key, range_end: Bytes::new(), result, target }
 }
 
-/// Holds where a key was not written after a revision.
+/// A comparison that succeeds if the key has not been written after `revision`.
 pub(super) fn unchanged_since(key: Bytes, revision: Revision) -> Compare {
     compare(key, CompareResult::Less, CompareTarget::Mod(revision + 1))
 }
 
-/// The catalog as it is, linearizably.
+/// Reads the catalog linearizably.
 pub(super) async fn current(raft: &RaftHandle) -> Result<Catalog, Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     Ok(raft.read(|machine| machine.catalog()))
@@ -33,8 +33,8 @@ pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
     Op::Put(PutRequest { key: name.key(), value: mount.to_json(), ..PutRequest::default() })
 }
 
-/// Writes an edit, and returns whether its comparisons held. They must fail if an edited key has changed since it was
-/// read. Stored fields of a later version are kept.
+/// Proposes a transaction and returns whether its comparisons succeeded. The comparisons must fail if an edited key has
+/// changed since it was read. Stored fields that a later version wrote are preserved.
 pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnRequest) -> Result<bool, Status> {
     for op in &mut txn.success {
         if let Op::Put(put) = op {
@@ -43,12 +43,12 @@ pub(super) async fn transact(raft: &RaftHandle, asker: &Asker, mut txn: TxnReque
     }
     let proposed = raft.propose_as(asker, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
     match proposed.response {
-        Answer::Txn { succeeded, .. } => Ok(succeeded),
-        other => Err(Status::internal(format!("a transaction was answered with {other:?}"))),
+        Response::Txn { succeeded, .. } => Ok(succeeded),
+        other => Err(Status::internal(format!("unexpected response to a transaction: {other:?}"))),
     }
 }
 
-/// Creates a mount that is not there.
+/// Creates a mount. Fails if it already exists.
 pub(super) async fn create(raft: &RaftHandle, asker: &Asker, name: &MountName, mount: &Mount) -> Result<(), Status> {
     let txn = TxnRequest {
         compare: vec![compare(name.key(), CompareResult::Equal, CompareTarget::Create(0))],
@@ -58,10 +58,10 @@ pub(super) async fn create(raft: &RaftHandle, asker: &Asker, name: &MountName, m
     if transact(raft, asker, txn).await? {
         return Ok(());
     }
-    Err(Status::already_exists(format!("{name} exists already; radioctl show-mount {} shows it", shell::quote(name))))
+    Err(Status::already_exists(format!("{name} already exists; see radioctl show-mount {}", shell::quote(name))))
 }
 
-/// Deletes a mount; its source's lease goes with it.
+/// Deletes a mount, and with it the claim of its source.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName) -> Result<(), Status> {
     let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
     let txn = TxnRequest {
@@ -72,7 +72,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName) -
     if transact(raft, asker, txn).await? { Ok(()) } else { Err(no_mount(name.as_str())) }
 }
 
-/// A mount as it is, linearizably, with the revision of its last change.
+/// Reads a mount linearizably, with the revision of its last change.
 pub(super) async fn get(raft: &RaftHandle, name: &MountName) -> Result<(Mount, Revision), Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let request = RangeRequest { key: name.key(), ..RangeRequest::default() };
@@ -80,11 +80,11 @@ pub(super) async fn get(raft: &RaftHandle, name: &MountName) -> Result<(Mount, R
         raft.read(|machine| machine.range(&request)).map_err(|refusal| Status::internal(refusal.to_string()))?;
     let pair = found.kvs.into_iter().next().ok_or_else(|| no_mount(name.as_str()))?;
     let mount = serde_json::from_slice(&pair.value)
-        .map_err(|error| Status::data_loss(format!("{name} is stored in a form that cannot be read: {error}")))?;
+        .map_err(|error| Status::data_loss(format!("cannot parse the stored configuration of {name}: {error}")))?;
     Ok((mount, pair.mod_revision))
 }
 
-/// Changes a mount by `change`, anew if another change came between.
+/// Reads a mount, applies `change` and writes it back. Retries after a concurrent change.
 pub(super) async fn change(
     raft: &RaftHandle,
     asker: &Asker,
@@ -103,5 +103,9 @@ pub(super) async fn change(
             return Ok(mount);
         }
     }
-    Err(Status::aborted(format!("{name} was changed by others at the same time, {TRIES} times; try again")))
+    Err(Status::aborted(format!(
+        "cannot change {name}: {TRIES} attempts conflicted with concurrent changes; try again"
+    )))
 }
+
+//~ TRIES>ATTEMPTS_MAX asker>caller

@@ -1,4 +1,4 @@
-//! From the view to what radioctl shows. Pure.
+//! Builds the admin API's responses from the cluster view. No IO.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -19,12 +19,12 @@ use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInf
 
 use super::settings;
 
-/// The whole cluster.
+/// The status of the whole cluster.
 pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     let (health, closed) = (health(view), closed(view));
     let link_problems = link::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
-    // The store has them by id, which means nothing to people.
+    // The store orders members by id, which is meaningless to a reader.
     members.sort_by(|a, b| compare_names(&a.name, &b.name).then(a.id.cmp(&b.id)));
     StatusReply {
         cluster_id: hex_id(cluster_id),
@@ -42,7 +42,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     }
 }
 
-/// All mounts, by name.
+/// All mounts, sorted by name.
 pub(super) fn mounts(view: &ClusterView) -> Vec<MountInfo> {
     let logs = Logs::of(view);
     view.catalog.mounts.iter().map(|(name, mount)| self::mount(view, &logs, name, mount)).collect()
@@ -95,7 +95,7 @@ fn node(view: &ClusterView, closed: &[Closed], link_problems: &[link::Problem], 
     }
 }
 
-/// One mount.
+/// The state and settings of one mount.
 pub(super) fn mount(view: &ClusterView, logs: &Logs<'_>, name: &MountName, mount: &Mount) -> MountInfo {
     let claim = view.catalog.origins.get(name);
     let (fallback, source) = match claim.map(|claim| &claim.origin) {
@@ -144,7 +144,7 @@ fn playing_to_wire(playing: Playing) -> wire::Playing {
     }
 }
 
-/// Where a mount's listeners are sent.
+/// Explains to which nodes a listener at `ip` would be sent.
 pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> ExplainRouteReply {
     let policy = &view.settings.lb_policy;
     let is_alike = |member: &Arc<Member>| member.public.ips.iter().any(|own| own.is_ipv4() == ip.is_ipv4());
@@ -161,7 +161,7 @@ pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> Explai
     ExplainRouteReply { policy: policy.to_string(), nodes }
 }
 
-/// Members whose fronts are known.
+/// The members that have published an HTTP port.
 fn fronts(view: &ClusterView) -> impl Iterator<Item = &Arc<Member>> {
     view.catalog.members.values().filter(|member| member.public.http_port != 0)
 }
@@ -170,11 +170,11 @@ fn at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {
     move |member| format!("{}{name}", base_url(member))
 }
 
-/// Where the mount is: by the domain, where there is one, else at each node.
+/// The mount's URLs: one with the cluster's domain if it has one, otherwise one per node.
 fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     match view.settings.domain() {
         Some(domain) => {
-            // All nodes have to be at the same port for the domain to be of use; the first one's is as good as any.
+            // The domain only works if all nodes use the same port, so any node's port will do.
             let port = fronts(view).map(|member| member.public.http_port).next().unwrap_or(80);
             vec![format!("{}{name}", http_url(domain, port))]
         }
@@ -182,7 +182,7 @@ fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     }
 }
 
-/// A node's front: by its public address, or by the host of its peer URL.
+/// The URL of a node's HTTP server, with its public address or else the host of its peer URL.
 fn base_url(member: &Member) -> String {
     let ip = member.public.ips.first().map(|ip| match ip {
         std::net::IpAddr::V6(ip) => format!("[{ip}]"),
@@ -202,3 +202,5 @@ fn http_url(host: &str, port: u16) -> String {
 #[cfg(test)]
 #[path = "replies_tests.rs"]
 mod tests;
+
+//~ heard>report held>holders comes_in>receives_audio is_alike>has_same_ip_family fronts>http_members at_node>url_at_node at_origin>origin_log

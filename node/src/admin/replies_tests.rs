@@ -5,7 +5,7 @@ use autoradio_placement::{Heard, Load, MountLoad, settings::ClusterSettings};
 
 use super::*;
 
-/// Three nodes, of which the third is silent; a mount from the first, followed by the second.
+/// Three nodes, of which the third is unreachable. The first is the origin of a mount, and the second follows it.
 fn view() -> (ClusterView, MountName, Mount) {
     let name = MountName::parse("/live.ogg").unwrap();
     let mount = settings::new_mount("source".into(), "secret-hash".into());
@@ -53,7 +53,7 @@ fn a_mount_is_shown_with_where_it_is_and_who_hears_it() {
     let (mut view, name, mount) = view();
     let info = super::mount(&view, &Logs::of(&view), &name, &mount);
     assert_eq!((info.origin.as_str(), info.epoch, info.title.as_str()), ("host1", 7, "Song"));
-    assert_eq!(info.listeners, 5, "those of a silent node are gone");
+    assert_eq!(info.listeners, 5, "listeners of an unreachable node must not be counted");
     assert_eq!(info.followers, ["host2"]);
     assert_eq!((info.listen_urls[0].as_str(), info.node_url.as_str()), ("http://192.0.2.1:8080/live.ogg", ""));
     view.settings = Arc::new(ClusterSettings { domain: "radio.example".into(), ..ClusterSettings::default() });
@@ -62,7 +62,7 @@ fn a_mount_is_shown_with_where_it_is_and_who_hears_it() {
     assert_eq!(info.node_url, "http://192.0.2.1:8080/live.ogg", "a domain may not be delegated yet");
 }
 
-/// It was on air for ten seconds more when the node had died that its encoder was connected to.
+/// Regression test: a mount was shown as on air for ten seconds after its encoder's node had died.
 #[test]
 fn a_mount_to_which_nobody_sends_is_not_on_air() {
     let (mut view, name, mount) = view();
@@ -86,3 +86,5 @@ fn the_status_names_roles_and_what_is_wrong_and_no_secret() {
     assert_eq!((reply.cluster_id.as_str(), reply.answered_by.as_str(), reply.revision), ("c1", "host2", 9));
     assert!(!format!("{reply:?}").contains("secret-hash"));
 }
+
+//~ heard>report a_mount_is_shown_with_where_it_is_and_who_hears_it>mount_info_has_origin_followers_listeners_and_urls a_mount_to_which_nobody_sends_is_not_on_air>mount_without_incoming_audio_is_waiting the_status_names_roles_and_what_is_wrong_and_no_secret>status_has_roles_and_problems_but_no_secrets

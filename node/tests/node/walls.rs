@@ -8,13 +8,14 @@ use std::{
 
 /// What each crate may know of the others, tests aside. Who needs another wall writes it down here, and why in
 /// `docs/design.md`.
-const WALLS: [(&str, &[&str]); 24] = [
+const WALLS: [(&str, &[&str]); 25] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
     ("raft-store/machine", &["text"]),
     ("raft-store/bolt", &[]),
     ("raft-store", &["machine", "watched"]),
+    ("node/settings", &["machine", "proto", "text"]),
     ("node/media", &["text"]),
     ("node/icy", &["machine", "text"]),
     ("node/placement", &["icy", "machine", "text"]),
@@ -63,6 +64,7 @@ const WALLS: [(&str, &[&str]); 24] = [
             "placement",
             "proto",
             "runtime",
+            "settings",
             "sources",
             "store",
             "stream",
@@ -71,7 +73,7 @@ const WALLS: [(&str, &[&str]); 24] = [
         ],
     ),
     ("node/send", &["http", "icy", "machine", "media", "placement", "runtime"]),
-    ("cli", &["proto", "runtime", "send", "text", "watched"]),
+    ("cli", &["proto", "runtime", "send", "settings", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];

@@ -1,4 +1,4 @@
-//! What is heard of a mount while no source sends.
+//! What a mount plays while it has no source.
 
 use std::{fmt, str::FromStr};
 
@@ -6,12 +6,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{FileName, MountName};
 
-/// What is heard of a mount while no source sends; as text `/other.ogg`, `file:night.mp3` or `silence`.
+/// One entry of a mount's fallback list. Its text form is `/other.ogg`, `file:night.mp3` or `silence`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fallback {
     /// Another mount.
     Mount(MountName),
-    /// A file that was given to the cluster; from [`crate::Level::SECOND`] on.
+    /// An uploaded file. Requires [`crate::Level::SECOND`].
     File(FileName),
     /// Silence in the mount's own codec.
     Silence,
@@ -30,9 +30,9 @@ impl FromStr for Fallback {
         match text {
             SILENCE => Ok(Self::Silence),
             mount if mount.starts_with('/') => MountName::parse(mount).map(Self::Mount),
-            other => {
-                Err(format!("{other:?} is no fallback: give a mount, such as /other.ogg, {FILE}NAME, or {SILENCE}"))
-            }
+            other => Err(format!(
+                "{other:?} is not a valid fallback: give a mount such as /other.ogg, {FILE}NAME, or {SILENCE}"
+            )),
         }
     }
 }

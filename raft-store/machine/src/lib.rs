@@ -92,7 +92,7 @@ pub use reserved::is_built_in_path;
 pub use response::{Applied, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;
-pub use setting::{SETTINGS_PREFIX, Setting, Settings, time_ms};
+pub use setting::{SETTINGS_PREFIX, Setting, Settings, format_time, time_ms};
 pub use snapshot::SnapshotError;
 pub use span::Span;
 pub use transcode::{Codec, StereoMode, TRANSCODER_PRIORITY, Transcode};

@@ -1,115 +1,106 @@
-//! Mounts, kept under `autoradio/mounts/PATH`.
+//! A mount's name and configuration, stored as JSON under `autoradio/mounts/PATH`.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, ops::RangeInclusive, str::FromStr, sync::Arc};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, values};
+use crate::{Dj, Fallback, FileName, Relay, Takeover, Transcode, format_time, values};
 
-/// Keys of mounts are this and the mount's name: `autoradio/mounts/live.ogg`.
+/// A mount's key is this prefix followed by its name: `autoradio/mounts/live.ogg`.
 pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
 
-/// A longer name would not fit etcd's tools' lines, nor many encoders' settings.
+/// Longer names do not fit the output of etcd's tools or the settings of many encoders.
 const NAME_BYTES_MAX: usize = 255;
-/// Descriptions are sent in HTTP headers.
+/// Titles, descriptions, genres and URLs are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
-const BURST_MS_MAX: u32 = 30_000;
-/// Encoders send at least a page each second; an hour is as long as listeners are held.
-const SOURCE_TIMEOUT_MS: std::ops::RangeInclusive<u32> = 2_000..=3_600_000;
-const HOLD_MS_MAX: u32 = 3_600_000;
-/// A source that comes back within half a second was hardly away; nobody waits for a minute.
-const FALLBACK_AFTER_MS: std::ops::RangeInclusive<u32> = 500..=60_000;
-/// Less than a second is a breath.
-const SILENCE_AFTER_MS: std::ops::RangeInclusive<u32> = 1_000..=3_600_000;
-const FALLBACKS_MAX: usize = 8;
-const VARIANTS_MAX: usize = 8;
-/// What a station has, and what one value of the store can hold.
+/// Enough for a station, and few enough that the mount fits in one value of the store.
 const DJS_MAX: usize = 200;
 
-/// What hashes of passwords begin with: those of passwords that we made, and of those that somebody chose.
+/// The prefixes of password hashes: PBKDF2 for generated passwords, Argon2 for passwords that a person chose.
 const HASHES: [&str; 2] = ["$pbkdf2-sha256$", "$argon2id$"];
 
-/// A mount's path: `/live.ogg`. Always valid: made by [`MountName::parse`] only.
+/// A mount's path, such as `/live.ogg`. It is always valid, because only [`MountName::parse`] constructs one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct MountName(Arc<str>);
 
-/// A mount as it is configured. Passwords are kept as hashes only (PHC strings).
+/// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mount {
-    /// The name that sources log in with.
+    /// The username with which sources log in.
     pub username: String,
-    /// The password's hash, as a PHC string. What checking it costs is bounded before it is proposed.
+    /// The password hash, as a PHC string. Its cost parameters are checked before the mount is proposed.
     pub password_hash: String,
-    /// Burst on connect, in milliseconds of audio, 0 to 30,000; `None` for the cluster's default.
+    /// How much audio a new listener receives at once. `None` selects the default.
     #[serde(default)]
     pub burst_ms: Option<u32>,
-    /// How long listeners are held without a source, in milliseconds, up to an hour; `None` for the cluster's.
+    /// How long listeners stay connected without a source. `None` selects the cluster's setting.
     #[serde(default)]
     pub hold_ms: Option<u32>,
-    /// At most so many listeners in the cluster; `None` for no bound.
+    /// The maximum number of listeners in the whole cluster. `None` means no limit.
     #[serde(default)]
     pub max_listeners: Option<u32>,
-    /// The charset of titles that name none and are not UTF-8, by a name that the web knows; `None`: it is guessed.
+    /// The WHATWG name of the charset for song titles that are not UTF-8 and declare none. With `None` it is guessed.
     #[serde(default)]
     pub charset: Option<String>,
-    /// How long a source whose connection lives may send nothing, in milliseconds; `None` for two minutes.
+    /// How long a connected source may send nothing. `None` means two minutes.
     #[serde(default)]
     pub source_timeout_ms: Option<u32>,
-    /// Whether Ogg is sent as a chain of streams, one for each title; `None`: to all but browsers.
+    /// Whether Ogg is sent as a chain with one stream per song title. With `None`, all players except browsers get a
+    /// chain.
     #[serde(default)]
     pub chain: Option<bool>,
-    /// Its stream id in SHOUTcast's addresses; 1 is meant where they name none.
+    /// The stream id in SHOUTcast URLs. A URL without an id refers to id 1.
     #[serde(default)]
     pub sid: Option<u32>,
-    /// Whether its HLS is in AAC, from a transcoding mount that the cluster makes for it.
+    /// Whether HLS is served as AAC, from a transcoding mount that the cluster creates.
     #[serde(default)]
     pub hls_aac: bool,
-    /// Other mounts of the same programme, among which players of HLS may choose.
+    /// Other mounts with the same programme, between which HLS players may switch.
     #[serde(default)]
     pub variants: Vec<MountName>,
-    /// Whether directories may list it.
+    /// Whether stream directories may list the mount.
     #[serde(default)]
     pub public: bool,
-    /// The station's name, unless the source says one.
+    /// The station name, used unless the source sends one.
     #[serde(default)]
     pub title: Option<String>,
-    /// A description.
+    /// A description of the stream.
     #[serde(default)]
     pub description: Option<String>,
-    /// A genre.
+    /// The stream's genre.
     #[serde(default)]
     pub genre: Option<String>,
-    /// A web page.
+    /// The stream's website.
     #[serde(default)]
     pub url: Option<String>,
-    /// What is heard while no source sends, the first that can be.
+    /// What plays while the mount has no source. The first available entry is used.
     #[serde(default)]
     pub fallback: Vec<Fallback>,
-    /// How long the mount is without a source before that, in milliseconds, up to a minute; `None` for 2,000.
+    /// How long the mount must be without a source before the fallback starts. `None` means two seconds.
     #[serde(default)]
     pub fallback_after_ms: Option<u32>,
-    /// A source whose sound is silent for so long is reported, and gives way to the fallback; in milliseconds, a second to an hour.
-    /// `None`: nobody listens for that.
+    /// A source whose audio is silent for this long is reported and replaced by the fallback. `None` turns silence
+    /// detection off.
     #[serde(default)]
     pub silence_after_ms: Option<u32>,
-    /// Whom an operator gave the mount to last.
+    /// The most recent takeover that an operator ordered.
     #[serde(default)]
     pub takeover: Option<Takeover>,
-    /// Where the mount is fetched from, where no encoder sends it.
+    /// The upstream from which the mount is pulled, if it is a relay.
     #[serde(default)]
     pub relay: Option<Relay>,
-    /// What it is made of, where it is another mount in another codec.
+    /// The source mount and encoder settings, if this is a transcoding mount.
     #[serde(default)]
     pub transcode: Option<Transcode>,
-    /// Who may send besides `username`, by name.
+    /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
-    /// The source that holds this epoch is cut off.
+    /// The source that holds this epoch has been kicked and must disconnect.
     #[serde(default)]
     pub kicked_epoch: u64,
-    /// The revision at which the mount's own password became another: who was let in before is cut off.
+    /// The revision at which the mount's password last changed. Sources that logged in earlier are disconnected.
     #[serde(default)]
     pub logins_from: u64,
 }
@@ -118,22 +109,22 @@ impl MountName {
     /// Checks the syntax of a name. A new mount must also pass [`MountName::check_not_reserved`].
     ///
     /// # Errors
-    /// What is wrong with it, and what would be right.
+    /// A message that names the violated rule.
     pub fn parse(name: &str) -> Result<Self, String> {
         if !name.starts_with('/') {
             return Err(format!("{name:?} must start with a slash: /live.mp3"));
         }
         if name.len() > NAME_BYTES_MAX {
-            return Err(format!("is {} bytes long; at most {NAME_BYTES_MAX} are possible", name.len()));
+            return Err(format!("is {} bytes long; the limit is {NAME_BYTES_MAX}", name.len()));
         }
         let unfit =
             |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#' | '%' | '\\' | '"' | '<' | '>');
         if let Some(c) = name.chars().find(|c| unfit(*c)) {
-            return Err(format!("must not contain {c:?}; letters, digits and .-_ are right"));
+            return Err(format!("must not contain {c:?}; use letters, digits and .-_"));
         }
         for segment in name[1..].split('/') {
             match segment {
-                "" => return Err("must name something between and after its slashes: /show/live.mp3".into()),
+                "" => return Err("must not have an empty path segment; use a name such as /show/live.mp3".into()),
                 "." | ".." => return Err(format!("must not contain the path segment {segment:?}")),
                 _ => {}
             }
@@ -147,16 +138,24 @@ impl MountName {
         &self.0
     }
 
-    /// The key that the mount is kept under.
+    /// The mount's key in the store.
     #[must_use]
     pub fn key(&self) -> Bytes {
         Bytes::from(format!("{MOUNTS_PREFIX}{}", self.0))
     }
 
-    /// The name from a mount's or an origin's key, given the prefix.
+    /// Parses the name from a key that starts with `prefix`, such as the key of a mount or an origin.
     pub(crate) fn from_key(prefix: &str, key: &[u8]) -> Result<Self, String> {
-        let name = key.strip_prefix(prefix.as_bytes()).ok_or("is no key of a mount")?;
+        let name = key.strip_prefix(prefix.as_bytes()).ok_or("is not the key of a mount")?;
         Self::parse(std::str::from_utf8(name).map_err(|_| "is not UTF-8")?)
+    }
+}
+
+impl FromStr for MountName {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        Self::parse(name)
     }
 }
 
@@ -173,27 +172,43 @@ impl<'de> Deserialize<'de> for MountName {
 }
 
 impl Mount {
-    /// The mount as it is stored.
+    /// The valid values of `burst_ms`. A mount's log holds 30 seconds.
+    pub const BURST_MS: RangeInclusive<u32> = 0..=30_000;
+    /// The valid values of `hold_ms`. The cluster's `hold` has the same limit.
+    pub const HOLD_MS: RangeInclusive<u32> = 0..=3_600_000;
+    /// The valid values of `source_timeout_ms`. Encoders send at least once a second, and listeners are held for at
+    /// most an hour.
+    pub const SOURCE_TIMEOUT_MS: RangeInclusive<u32> = 2_000..=3_600_000;
+    /// The valid values of `fallback_after_ms`. A shorter gap needs no fallback, and listeners do not wait longer.
+    pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
+    /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
+    pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;
+    /// The maximum length of `fallback`.
+    pub const FALLBACKS_MAX: usize = 8;
+    /// The maximum length of `variants`.
+    pub const VARIANTS_MAX: usize = 8;
+
+    /// Serializes the mount for the store.
     #[must_use]
     pub fn to_json(&self) -> Bytes {
-        serde_json::to_vec(self).expect("a mount is plain data").into()
+        serde_json::to_vec(self).expect("a mount always serializes").into()
     }
 
-    /// The files among its fallbacks, in order.
+    /// The files among the mount's fallbacks, in order.
     pub fn files(&self) -> impl Iterator<Item = &FileName> {
         self.fallback.iter().filter_map(|fallback| if let Fallback::File(name) = fallback { Some(name) } else { None })
     }
 
-    /// The priority of a source of this dj (empty: the mount's own user), if an operator has just given him the mount.
+    /// The priority that a takeover currently grants to `dj`. An empty name stands for the mount's own user.
     #[must_use]
     pub fn takeover_priority(&self, dj: &str, now_ms: u64) -> Option<i32> {
         self.takeover.as_ref().filter(|given| given.dj == dj && now_ms < given.until_ms).map(|given| given.priority)
     }
 
-    /// A stored mount. A later version may have written it: what is not known here is passed over.
+    /// Parses a stored mount. Unknown fields are ignored, because a later version may have written them.
     ///
     /// # Errors
-    /// What is missing.
+    /// The JSON is invalid or lacks a required field.
     pub fn from_json(json: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(json).map_err(|e| format!("is not a mount's JSON: {e}"))
     }
@@ -202,7 +217,7 @@ impl Mount {
     /// accepted only if the stored mount has it with the same value: otherwise it is most likely a typing error.
     ///
     /// # Errors
-    /// What is wrong with it, and what would be right.
+    /// A message that names the invalid setting and its valid values.
     pub fn written(json: &[u8], stored: &[u8]) -> Result<Self, String> {
         let mount = Self::from_json(json)?;
         mount.check()?;
@@ -212,87 +227,88 @@ impl Mount {
         match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
             Some((unknown, _)) => {
                 let known = known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-                Err(format!("has no setting {unknown:?}; there are {known}"))
+                Err(format!("has the unknown setting {unknown:?}; valid settings are {known}"))
             }
             None => Ok(mount),
         }
     }
 
-    /// The other mounts that its settings name.
+    /// The other mounts that this mount's settings refer to.
     pub fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
         let fallbacks =
             self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None });
         fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|made| &made.source))
     }
 
-    /// Checks what carries the mount: djs, fallbacks, relay, transcoding.
+    /// Checks the settings and the DJs. The API calls this before it proposes a change, also in a dry run.
     ///
     /// # Errors
-    /// What is wrong, and what would be right.
+    /// A message that names the invalid setting and its valid values.
     pub fn check_programme(&self) -> Result<(), String> {
-        if self.fallback_after_ms.is_some_and(|ms| !FALLBACK_AFTER_MS.contains(&ms)) {
-            return Err("fallback_after_ms must be 500 to 60000".into());
+        check_duration("burst_ms", self.burst_ms, Self::BURST_MS)?;
+        check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
+        check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
+        check_duration("silence_after_ms", self.silence_after_ms, Self::SILENCE_AFTER_MS)?;
+        check_text("title", self.title.as_deref())?;
+        check_text("description", self.description.as_deref())?;
+        check_text("genre", self.genre.as_deref())?;
+        check_text("url", self.url.as_deref())?;
+        if self.fallback.len() > Self::FALLBACKS_MAX {
+            return Err(format!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
         }
-        if self.silence_after_ms.is_some_and(|ms| !SILENCE_AFTER_MS.contains(&ms)) {
-            return Err("silence_after_ms must be 1000 to 3600000".into());
-        }
-        if self.fallback.len() > FALLBACKS_MAX {
-            return Err(format!("there may be at most {FALLBACKS_MAX} fallbacks"));
-        }
-        if self.variants.len() > VARIANTS_MAX {
-            return Err(format!("there may be at most {VARIANTS_MAX} variants"));
+        if self.variants.len() > Self::VARIANTS_MAX {
+            return Err(format!("a mount can have at most {} variants", Self::VARIANTS_MAX));
         }
         if self.djs.len() > DJS_MAX {
-            return Err(format!("there may be at most {DJS_MAX} djs"));
+            return Err(format!("a mount can have at most {DJS_MAX} DJs"));
         }
         if self.djs.contains_key(&self.username) {
-            return Err(format!("{} is a dj already: the mount's own user needs another name", self.username));
+            return Err(format!("{} is already a DJ: the mount's own user needs a different name", self.username));
         }
         self.djs.iter().try_for_each(|(name, dj)| {
             check_username(name)?;
-            dj.check().map_err(|reason| format!("the dj {name}: {reason}"))
+            dj.check().map_err(|reason| format!("DJ {name}: {reason}"))
         })?;
         self.relay.as_ref().map_or(Ok(()), Relay::check)?;
         self.transcode.as_ref().map_or(Ok(()), Transcode::check)?;
         if self.relay.is_some() && self.transcode.is_some() {
-            return Err("a mount is fetched from elsewhere or made of another one, not both".into());
+            return Err("a mount can be a relay or a transcoding mount, not both".into());
         }
         Ok(())
     }
 
-    /// Checks the settings' ranges.
+    /// Checks the whole mount. Every write to the store passes through this check.
     ///
     /// # Errors
-    /// What is wrong, and what would be right.
+    /// A message that names the invalid setting and its valid values.
     pub fn check(&self) -> Result<(), String> {
         check_username(&self.username)?;
         check_hash(&self.password_hash)?;
-        if self.burst_ms.is_some_and(|ms| ms > BURST_MS_MAX) {
-            return Err(format!("burst_ms must be at most {BURST_MS_MAX}"));
-        }
-        if self.hold_ms.is_some_and(|ms| ms > HOLD_MS_MAX) {
-            return Err(format!("hold_ms must be at most {HOLD_MS_MAX}"));
-        }
         self.check_programme()?;
-        if self.source_timeout_ms.is_some_and(|ms| !SOURCE_TIMEOUT_MS.contains(&ms)) {
-            return Err("source_timeout_ms must be 2000 to 3600000 (2s to 1h)".into());
-        }
+        check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
         if self.sid == Some(0) {
             return Err("sid must be at least 1".into());
         }
         if self.max_listeners == Some(0) {
-            return Err("max_listeners must be at least 1; leave it out for no bound".into());
-        }
-        for (what, text) in
-            [("title", &self.title), ("description", &self.description), ("genre", &self.genre), ("url", &self.url)]
-        {
-            let text = text.as_deref().unwrap_or_default();
-            if text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
-                return Err(format!("the {what} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
-            }
+            return Err("max_listeners must be at least 1; omit it for no limit".into());
         }
         Ok(())
     }
+}
+
+fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
+    if ms.is_none_or(|ms| valid.contains(&ms)) {
+        return Ok(());
+    }
+    let (min, max) = valid.into_inner();
+    Err(format!("{field} must be {min} to {max} ({} to {})", format_time(min.into()), format_time(max.into())))
+}
+
+fn check_text(field: &str, text: Option<&str>) -> Result<(), String> {
+    if text.is_some_and(|text| text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control)) {
+        return Err(format!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
+    }
+    Ok(())
 }
 
 fn check_username(user: &str) -> Result<(), String> {
@@ -304,7 +320,9 @@ fn check_username(user: &str) -> Result<(), String> {
 
 pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
     if !HASHES.iter().any(|kind| hash.starts_with(kind)) || hash.len() > TEXT_BYTES_MAX {
-        return Err("password_hash must be a hash ($pbkdf2-sha256$… or $argon2id$…); radioctl makes it".into());
+        return Err(
+            "password_hash must be a hash ($pbkdf2-sha256$… or $argon2id$…); use radioctl to set a password".into()
+        );
     }
     Ok(())
 }
@@ -349,3 +367,5 @@ mod tests {
         }
     }
 }
+
+//~ check_programme>check_settings written>parse_for_write unfit>is_forbidden HASHES>HASH_PREFIXES made>transcode names_that_can_be_and_names_that_cannot>mount_names_are_validated settings_that_are_not_right_are_refused>invalid_settings_are_rejected

@@ -1,32 +1,34 @@
-//! Mounts that are fetched from outside of the cluster.
+//! The configuration of a relay: a mount that is pulled from another server.
 
 use autoradio_text::redact;
 use serde::{Deserialize, Serialize};
 
-const URLS_MAX: usize = 8;
 const URL_BYTES_MAX: usize = 1_024;
 
-/// Where a mount is fetched from.
+/// The upstream URLs and options of a relay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relay {
-    /// `http://` or `https://`, of a stream or a playlist; the first that can be had.
+    /// `http://` or `https://` URLs of streams or playlists. The first one that works is used.
     pub urls: Vec<String>,
-    /// Whether only while somebody listens.
+    /// Whether the stream is pulled only while the mount has listeners.
     #[serde(default)]
     pub on_demand: bool,
-    /// Whether a URL may lead to a private address, or to a node of the cluster.
+    /// Whether a URL may resolve to a private address or to a node of this cluster.
     #[serde(default)]
     pub allow_private: bool,
 }
 
 impl Relay {
-    /// Checks what was written.
+    /// The maximum length of `urls`.
+    pub const URLS_MAX: usize = 8;
+
+    /// Checks the number and the syntax of the URLs.
     ///
     /// # Errors
-    /// What is wrong, and what would be right.
+    /// A message that names the violated rule, with the URL redacted.
     pub fn check(&self) -> Result<(), String> {
-        if self.urls.is_empty() || self.urls.len() > URLS_MAX {
-            return Err(format!("a relay has 1 to {URLS_MAX} URLs"));
+        if self.urls.is_empty() || self.urls.len() > Self::URLS_MAX {
+            return Err(format!("a relay needs 1 to {} URLs", Self::URLS_MAX));
         }
         self.urls.iter().try_for_each(|url| check_url(url))
     }
@@ -38,7 +40,7 @@ fn check_url(url: &str) -> Result<(), String> {
     let is_plain = url.chars().all(|c| !c.is_control() && !c.is_whitespace() && !"\"<>\\".contains(c));
     if host.is_empty() || !is_plain || url.len() > URL_BYTES_MAX {
         let url = redact::url(url);
-        return Err(format!("{url:?} is no URL of a stream; give one such as https://radio.example.org/live.mp3"));
+        return Err(format!("{url:?} is not a valid stream URL; give one such as https://radio.example.org/live.mp3"));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Settings that all nodes share, kept under `autoradio/cluster/NAME` as text: `etcdctl put autoradio/cluster/hold 2m`.
+//! Cluster settings, stored as text under `autoradio/cluster/NAME`: `etcdctl put autoradio/cluster/hold 2m`.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -6,61 +6,63 @@ use bytes::Bytes;
 
 use crate::LbPolicy;
 
-/// Keys of settings are this and the setting's name.
+/// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
 
-/// A node's name goes before it, and both have to fit into DNS' 253 bytes.
+/// A node's name is prepended to the domain, and the result must fit DNS's limit of 253 bytes.
 const DOMAIN_BYTES_MAX: usize = 200;
-/// More than any registry takes; all of them, with their addresses, have to fit into one answer.
+/// All nameservers and their addresses must fit in one DNS response. Registries accept no more than this.
 const NAMESERVERS_MAX: usize = 8;
-/// What a player's patience and the memory for a mount allow.
+/// Players do not wait longer, and a held mount uses memory.
 const HOLD_MS_MAX: u64 = HOUR_MS;
-/// Two years, the most that anybody advises.
+/// Two years, the longest commonly recommended value.
 const HSTS_MS_MAX: u64 = 730 * DAY_MS;
-/// Of an address for mail (RFC 5321), and ample for a directory's URL.
+/// The limit for an email address (RFC 5321). It is also ample for the URL of an ACME directory.
 const WORD_BYTES_MAX: usize = 254;
+const DNS_TTL_MS_MAX: u64 = HOUR_MS;
+const DNS_NS_TTL_MS_MAX: u64 = 7 * DAY_MS;
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// Units of times, the largest first.
+/// Units of time, largest first.
 const UNITS: [(&str, u64); 5] = [("d", DAY_MS), ("h", HOUR_MS), ("m", MINUTE_MS), ("s", SECOND_MS), ("ms", 1)];
 
 /// A setting that must be the same on all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
-    /// The domain that is served in DNS and named in URLs.
+    /// The domain that is served in DNS and used in URLs.
     Domain,
-    /// The names in the zone's NS records: members' names, or full ones.
+    /// The names in the zone's NS records: node names or fully qualified names.
     Nameservers,
-    /// How long addresses may be cached.
+    /// The TTL of address records.
     DnsTtl,
-    /// How long NS records may be cached.
+    /// The TTL of NS records.
     DnsNsTtl,
-    /// How long it may be cached that there is no such name.
+    /// The TTL of negative responses.
     DnsNegativeTtl,
-    /// How long listeners are held when their mount lost its source.
+    /// How long listeners stay connected after their mount loses its source.
     Hold,
     /// How listeners are spread over the nodes.
     LbPolicy,
-    /// Whether dead voters are replaced, and their number is kept odd.
+    /// Whether dead voters are replaced and the number of voters is kept odd.
     Autopilot,
-    /// Whom the CA may write to; with it, certificates are ordered.
+    /// The contact address for the CA. Setting it turns on certificate orders.
     AcmeEmail,
-    /// The URL of the CA's directory.
+    /// The URL of the CA's ACME directory.
     AcmeDirectory,
-    /// How long browsers are to insist on HTTPS.
+    /// The `max-age` of the `Strict-Transport-Security` header.
     Hsts,
     /// Whether a node without a majority rejects new sources.
     SourcesNeedMajority,
 }
 
-/// Texts of settings, as [`Setting::parse`] gives them. One that is empty was decided to be as it is by default; one that is
-/// not there was never decided.
+/// Values in the form that [`Setting::parse`] returns. An empty value explicitly selects the default. A missing entry
+/// means that the setting has never been set.
 pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
-    /// All there are, as they are shown.
+    /// Every setting, in display order.
     pub const ALL: [Self; 12] = [
         Self::Domain,
         Self::Nameservers,
@@ -76,7 +78,7 @@ impl Setting {
         Self::SourcesNeedMajority,
     ];
 
-    /// Its name: in its key, for radioctl, and as the daemon's option.
+    /// The name in the setting's key, in radioctl, and of the daemon's option.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -95,33 +97,70 @@ impl Setting {
         }
     }
 
-    /// The setting of this name.
+    /// What the setting does, for help texts and the reference.
+    #[must_use]
+    pub const fn help(self) -> &'static str {
+        match self {
+            Self::Domain => "Domain that the nodes serve in DNS and use in URLs. Without it, DNS is off",
+            Self::Nameservers => "Node names or fully qualified names for the zone's NS records",
+            Self::DnsTtl => "How long resolvers cache addresses, including those of dead nodes",
+            Self::DnsNsTtl => "How long resolvers cache NS records",
+            Self::DnsNegativeTtl => "How long resolvers cache that a name does not exist",
+            Self::Hold => "How long listeners stay connected without a source",
+            Self::LbPolicy => "How listeners are spread over the nodes",
+            Self::Autopilot => "Replace dead voters and keep the number of voters odd",
+            Self::AcmeEmail => "Contact address for the CA. Setting it accepts the CA's terms and orders certificates",
+            Self::AcmeDirectory => "ACME directory of the CA that issues the HTTPS certificates",
+            Self::Hsts => "How long browsers must use only HTTPS. 0 turns HSTS off",
+            Self::SourcesNeedMajority => "Reject new sources on a node that cannot reach a majority",
+        }
+    }
+
+    /// Describes the values that [`Setting::parse`] accepts, for the reference.
+    #[must_use]
+    pub fn type_and_limits(self) -> (&'static str, String) {
+        let ttl = |max_ms| ("duration", format!("1s to {}, whole seconds", format_time(max_ms)));
+        match self {
+            Self::Domain => ("DNS name", format!("{DOMAIN_BYTES_MAX} bytes")),
+            Self::Nameservers => ("list of DNS names", format!("{NAMESERVERS_MAX} items")),
+            Self::DnsTtl | Self::DnsNegativeTtl => ttl(DNS_TTL_MS_MAX),
+            Self::DnsNsTtl => ttl(DNS_NS_TTL_MS_MAX),
+            Self::Hold => ("duration", format!("0s to {}", format_time(HOLD_MS_MAX))),
+            Self::LbPolicy => ("list of filters, then a policy", String::new()),
+            Self::Autopilot | Self::SourcesNeedMajority => ("boolean", String::new()),
+            Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
+            Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
+            Self::Hsts => ("duration", format!("0s to {}", format_time(HSTS_MS_MAX))),
+        }
+    }
+
+    /// Looks up a setting by name.
     ///
     /// # Errors
-    /// There is none; the text names those there are.
+    /// The name is unknown. The message lists the valid names.
     pub fn named(name: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|setting| setting.name() == name).ok_or_else(|| {
             let names = Self::ALL.map(Self::name).join(", ");
-            format!("there is no setting {name:?}; there are {names}")
+            format!("unknown setting {name:?}; valid settings are {names}")
         })
     }
 
-    /// The key that it is kept under.
+    /// The setting's key in the store.
     #[must_use]
     pub fn key(self) -> Bytes {
         Bytes::from(format!("{SETTINGS_PREFIX}{}", self.name()))
     }
 
-    /// From a key below [`SETTINGS_PREFIX`].
+    /// Looks up a setting by its key below [`SETTINGS_PREFIX`].
     pub(crate) fn from_key(key: &[u8]) -> Result<Self, String> {
         let name = key.strip_prefix(SETTINGS_PREFIX.as_bytes()).unwrap_or_default();
         Self::named(&String::from_utf8_lossy(name))
     }
 
-    /// Checks a value, and gives it as it is kept. Empty is for the default.
+    /// Checks a value and returns its canonical form for the store. An empty value selects the default.
     ///
     /// # Errors
-    /// What is wrong with it, and what would be right.
+    /// A message that describes the valid values.
     pub fn parse(self, text: &str) -> Result<String, String> {
         let text = text.trim();
         if text.is_empty() {
@@ -130,8 +169,8 @@ impl Setting {
         match self {
             Self::Domain => domain(text),
             Self::Nameservers => nameservers(text),
-            Self::DnsTtl | Self::DnsNegativeTtl => ttl(text, HOUR_MS),
-            Self::DnsNsTtl => ttl(text, 7 * DAY_MS),
+            Self::DnsTtl | Self::DnsNegativeTtl => ttl(text, DNS_TTL_MS_MAX),
+            Self::DnsNsTtl => ttl(text, DNS_NS_TTL_MS_MAX),
             Self::Hold => time(text, HOLD_MS_MAX),
             Self::LbPolicy => {
                 text.parse().map(|policy: LbPolicy| policy.to_string()).map_err(|error| error.to_string())
@@ -143,7 +182,7 @@ impl Setting {
         }
     }
 
-    /// A stored value.
+    /// Like [`Setting::parse`], for the bytes of a stored value.
     pub(crate) fn parse_value(self, value: &[u8]) -> Result<String, String> {
         self.parse(std::str::from_utf8(value).map_err(|_| "is not UTF-8")?)
     }
@@ -155,7 +194,7 @@ impl fmt::Display for Setting {
     }
 }
 
-/// A name in DNS, in lower case and without the dot at the end.
+/// Checks a DNS name and returns it in lower case, without the trailing dot.
 fn dns_name(text: &str) -> Option<String> {
     let name = text.trim().trim_end_matches('.').to_ascii_lowercase();
     // RFC 1035 §2.3.4.
@@ -166,7 +205,7 @@ fn dns_name(text: &str) -> Option<String> {
 }
 
 fn domain(text: &str) -> Result<String, String> {
-    dns_name(text).ok_or_else(|| "give a domain name, as radio.example.com".into())
+    dns_name(text).ok_or_else(|| "give a domain name, such as radio.example.com".into())
 }
 
 fn is_word(text: &str) -> bool {
@@ -174,16 +213,16 @@ fn is_word(text: &str) -> bool {
 }
 
 fn email(text: &str) -> Result<String, String> {
-    // It becomes a mailto: URL of one address.
+    // The address becomes a mailto: URL, which must have exactly one recipient.
     let fits =
         |(user, host): (&str, &str)| !user.is_empty() && !user.contains([':', ',', '?']) && dns_name(host).is_some();
     let fits = is_word(text) && text.split_once('@').is_some_and(fits);
-    fits.then(|| text.to_owned()).ok_or_else(|| "give one address for mail, as dj@example.org".into())
+    fits.then(|| text.to_owned()).ok_or_else(|| "give one email address, such as dj@example.org".into())
 }
 
 fn directory(text: &str) -> Result<String, String> {
     let fits = is_word(text) && text.strip_prefix("https://").is_some_and(|rest| !rest.is_empty());
-    fits.then(|| text.to_owned()).ok_or_else(|| "give a URL, as https://ca.example.org/directory".into())
+    fits.then(|| text.to_owned()).ok_or_else(|| "give an https URL, such as https://ca.example.org/directory".into())
 }
 
 fn nameservers(text: &str) -> Result<String, String> {
@@ -191,39 +230,40 @@ fn nameservers(text: &str) -> Result<String, String> {
     match names {
         Some(names) if names.len() <= NAMESERVERS_MAX => Ok(names.join(",")),
         Some(_) => Err(format!("give at most {NAMESERVERS_MAX} names")),
-        None => Err("give nodes' names, or full ones, as host1,host2 or ns1.example.com".into()),
+        None => Err("give node names or full DNS names, such as host1,host2 or ns1.example.com".into()),
     }
 }
 
-/// The milliseconds of a time: `30s`, `2m`, `500ms`; a bare number is seconds.
+/// Parses a duration such as `30s`, `2m` or `500ms` into milliseconds. A number without a unit is in seconds.
 #[must_use]
 pub fn time_ms(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = text.get(digits.len()..).filter(|unit| !unit.is_empty()).unwrap_or("s");
     let (_, unit_ms) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
-    // `parse` would take a sign.
+    // `parse` alone would accept a leading `+`.
     digits.bytes().all(|b| b.is_ascii_digit()).then(|| digits.parse::<u64>().ok()?.checked_mul(unit_ms)).flatten()
 }
 
 fn time(text: &str, most_ms: u64) -> Result<String, String> {
     match time_ms(text) {
-        Some(ms) if ms <= most_ms => Ok(shown(ms)),
-        Some(_) => Err(format!("at most {}", shown(most_ms))),
-        None => Err("give a time, as 30s, 2m or 500ms".into()),
+        Some(ms) if ms <= most_ms => Ok(format_time(ms)),
+        Some(_) => Err(format!("must be at most {}", format_time(most_ms))),
+        None => Err("give a duration, such as 30s, 2m or 500ms".into()),
     }
 }
 
 fn ttl(text: &str, most_ms: u64) -> Result<String, String> {
     match time_ms(text) {
-        // DNS counts in seconds, and some resolvers take 0 for an error.
-        Some(ms) if (SECOND_MS..=most_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(shown(ms)),
-        Some(_) => Err(format!("give whole seconds, from 1s to {}", shown(most_ms))),
-        None => Err("give a time, as 10s or 5m".into()),
+        // DNS counts in seconds, and some resolvers treat a TTL of 0 as an error.
+        Some(ms) if (SECOND_MS..=most_ms).contains(&ms) && ms.is_multiple_of(SECOND_MS) => Ok(format_time(ms)),
+        Some(_) => Err(format!("give whole seconds, from 1s to {}", format_time(most_ms))),
+        None => Err("give a duration, such as 10s or 5m".into()),
     }
 }
 
-/// A time in the largest unit that divides it.
-fn shown(ms: u64) -> String {
+/// Formats a duration in the largest unit that divides it. This is the inverse of [`time_ms`].
+#[must_use]
+pub fn format_time(ms: u64) -> String {
     let fitting = UNITS.into_iter().find(|(_, unit_ms)| ms > 0 && ms.is_multiple_of(*unit_ms));
     fitting.map_or_else(|| "0s".into(), |(name, unit_ms)| format!("{}{name}", ms / unit_ms))
 }
@@ -282,21 +322,21 @@ mod tests {
         ]
         .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse(text).expect_err(text)));
         insta::assert_snapshot!(said.join("\n"), @r"
-        domain a..b: give a domain name, as radio.example.com
-        domain radio example: give a domain name, as radio.example.com
-        nameservers host1,,host2: give nodes' names, or full ones, as host1,host2 or ns1.example.com
+        domain a..b: give a domain name, such as radio.example.com
+        domain radio example: give a domain name, such as radio.example.com
+        nameservers host1,,host2: give node names or full DNS names, such as host1,host2 or ns1.example.com
         nameservers a,b,c,d,e,f,g,h,i: give at most 8 names
         dns-ttl 0: give whole seconds, from 1s to 1h
         dns-ttl 1500ms: give whole seconds, from 1s to 1h
         dns-ns-ttl 8d: give whole seconds, from 1s to 7d
-        hold soon: give a time, as 30s, 2m or 500ms
-        hold +5s: give a time, as 30s, 2m or 500ms
-        hold 61m: at most 1h
-        hold 18446744073709551615m: give a time, as 30s, 2m or 500ms
+        hold soon: give a duration, such as 30s, 2m or 500ms
+        hold +5s: give a duration, such as 30s, 2m or 500ms
+        hold 61m: must be at most 1h
+        hold 18446744073709551615m: give a duration, such as 30s, 2m or 500ms
         lb-policy fastest: `fastest` is neither a filter (listeners_available, listeners_score, bandwidth_available, bandwidth_score) nor a policy (random, weighted, best, least)
         autopilot perhaps: give true or false
-        acme-email a@b,c@d: give one address for mail, as dj@example.org
-        acme-directory http://ca: give a URL, as https://ca.example.org/directory
+        acme-email a@b,c@d: give one email address, such as dj@example.org
+        acme-directory http://ca: give an https URL, such as https://ca.example.org/directory
         ");
     }
 
@@ -308,3 +348,5 @@ mod tests {
         assert!(Setting::from_key(b"autoradio/cluster/domian").unwrap_err().contains("domain, nameservers"));
     }
 }
+
+//~ named>from_name most_ms>max_ms fits>is_valid said>errors kept>canonical values_are_kept_in_one_form>values_are_stored_in_canonical_form what_is_unfit_is_refused_with_what_would_fit>errors_describe_the_valid_values names_and_keys_belong_together>keys_map_back_to_settings

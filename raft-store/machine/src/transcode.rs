@@ -1,16 +1,18 @@
-//! Mounts that are made of another one, in another codec.
+//! The configuration of a transcoding mount: a copy of another mount in a different codec.
+
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{MountName, RELAY_PRIORITY};
 
-/// A transcoder gives way to every source that somebody sends, and comes before what is heard without one.
+/// A transcoder has a lower priority than any encoder, and a higher one than relays and fallbacks.
 pub const TRANSCODER_PRIORITY: i32 = RELAY_PRIORITY + 1;
 
-/// The highest bit rate that MP3 has.
+/// The highest bit rate that MP3 supports.
 const MP3_KBIT_PER_S_MAX: u32 = 320;
 
-/// A codec that is encoded to.
+/// An output codec of the transcoder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Codec {
@@ -27,10 +29,10 @@ pub enum Codec {
 }
 
 impl Codec {
-    /// All of them.
+    /// Every codec.
     pub const ALL: [Self; 5] = [Self::Mp3, Self::Vorbis, Self::Opus, Self::Flac, Self::Aac];
 
-    /// Its name, as in JSON.
+    /// The codec's name in JSON.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -43,42 +45,56 @@ impl Codec {
     }
 }
 
-/// How MP3 has its two channels.
+/// How MP3 encodes two channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StereoMode {
-    /// Each for itself.
+    /// The channels are encoded independently.
     Stereo,
-    /// What they have in common once.
+    /// The part that both channels share is encoded once.
     JointStereo,
 }
 
-/// What a mount is made of, and how.
+impl StereoMode {
+    /// The mode's name in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Stereo => "stereo",
+            Self::JointStereo => "joint_stereo",
+        }
+    }
+}
+
+/// The source mount and the encoder settings of a transcoding mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcode {
     /// The mount that is decoded.
     pub source: MountName,
-    /// What it becomes.
+    /// The output codec.
     pub codec: Codec,
-    /// 8 to 512; `None`: by `quality`, or the encoder's own.
+    /// The bit rate. With `None`, `quality` or the encoder's default applies.
     #[serde(default)]
     pub bitrate_kbit_per_s: Option<u32>,
-    /// In samples a second; `None`: 44,100, for Opus 48,000.
+    /// The sample rate. `None` means 44,100, or 48,000 for Opus.
     #[serde(default)]
     pub samplerate_hz: Option<u32>,
-    /// 1 or 2; `None`: 2.
+    /// 1 or 2. `None` means 2.
     #[serde(default)]
     pub channels: Option<u8>,
     /// MP3: 0 (best) to 9; Vorbis: −1 to 10 (best); FLAC: 0 to 8 (smallest).
     #[serde(default)]
     pub quality: Option<i8>,
-    /// For MP3.
+    /// The stereo mode, for MP3 only.
     #[serde(default)]
     pub stereo_mode: Option<StereoMode>,
 }
 
 impl Transcode {
-    /// A mount of this source, with the encoder's own settings.
+    /// The valid values of `bitrate_kbit_per_s`. MP3 and Vorbis have narrower limits.
+    pub const KBIT_PER_S: RangeInclusive<u32> = 8..=512;
+
+    /// Transcodes `source` with the encoder's default settings.
     #[must_use]
     pub fn new(source: MountName, codec: Codec) -> Self {
         Self {
@@ -92,10 +108,10 @@ impl Transcode {
         }
     }
 
-    /// Checks what was written.
+    /// Checks that the codec supports the settings.
     ///
     /// # Errors
-    /// What is wrong, and what would be right.
+    /// A message that names the invalid setting and its valid values.
     pub fn check(&self) -> Result<(), String> {
         let (rates, qualities): (&[u32], _) = match self.codec {
             Codec::Opus => (&[8_000, 12_000, 16_000, 24_000, 48_000], None),
@@ -106,32 +122,34 @@ impl Transcode {
         };
         if let Some(rate) = self.samplerate_hz.filter(|rate| !rates.contains(rate)) {
             let known = rates.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
-            return Err(format!("{:?} has no sample rate of {rate} Hz; there are {known}", self.codec));
+            return Err(format!("{:?} does not support a sample rate of {rate} Hz; use one of {known}", self.codec));
         }
-        if self.bitrate_kbit_per_s.is_some_and(|rate| !(8..=512).contains(&rate) || self.codec == Codec::Flac) {
-            return Err("the bit rate must be 8 to 512 kbit/s, and FLAC has none".into());
+        if self.bitrate_kbit_per_s.is_some_and(|rate| !Self::KBIT_PER_S.contains(&rate) || self.codec == Codec::Flac) {
+            return Err("the bit rate must be 8 to 512 kbit/s, and cannot be set for FLAC".into());
         }
         if self.codec == Codec::Mp3 && self.bitrate_kbit_per_s.is_some_and(|rate| rate > MP3_KBIT_PER_S_MAX) {
-            return Err(format!("MP3 has at most {MP3_KBIT_PER_S_MAX} kbit/s"));
+            return Err(format!("MP3 supports at most {MP3_KBIT_PER_S_MAX} kbit/s"));
         }
         if self.codec == Codec::Vorbis
             && let Some(kbit_per_s) = self.bitrate_kbit_per_s
         {
-            // What libvorbis has: beyond it, the encoder ends, and all that is made of the same source with it.
+            // The limits of libvorbis. Outside them the encoder exits, which stops all transcodings of the same source.
             let bounds = if self.channels == Some(1) { 32..=240 } else { 45..=500 };
             if !bounds.contains(&kbit_per_s) || self.samplerate_hz.is_some_and(|rate| rate < 44_100) {
                 let (least, most) = (bounds.start(), bounds.end());
-                return Err(format!("Vorbis has {least} to {most} kbit/s, from 44100 Hz on; else give a quality"));
+                return Err(format!(
+                    "Vorbis supports {least} to {most} kbit/s, at 44100 Hz or more; otherwise give a quality"
+                ));
             }
         }
         if self.channels.is_some_and(|channels| !(1..=2).contains(&channels)) {
-            return Err("there may be 1 or 2 channels".into());
+            return Err("channels must be 1 or 2".into());
         }
         match (self.quality, qualities) {
             (Some(quality), Some(range)) if !range.contains(&quality) => {
                 Err(format!("the quality must be {} to {}", range.start(), range.end()))
             }
-            (Some(_), None) => Err(format!("{:?} has a bit rate and no quality", self.codec)),
+            (Some(_), None) => Err(format!("{:?} has no quality setting; give a bit rate", self.codec)),
             (Some(_), Some(_)) if self.bitrate_kbit_per_s.is_some() => {
                 Err("give a bit rate or a quality, not both".into())
             }
@@ -140,3 +158,5 @@ impl Transcode {
         }
     }
 }
+
+//~ least>min most>max

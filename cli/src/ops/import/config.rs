@@ -9,16 +9,17 @@ use super::{
     xml::{Element, children, is_default, is_true, text},
 };
 
-/// The XML of all `<mount>`s that are defaults or patterns: each is read again for every mount. Real files have one or two.
+/// The total size of all default and pattern `<mount>` elements, which are read again for every mount. Real files have
+/// one or two.
 const SHARED_BYTES_MAX: usize = 64 << 10;
 
 /// The characters that make a mount name a pattern.
 pub(super) const WILDCARDS: [char; 3] = ['*', '?', '['];
 
-/// The mounts and relays by name, and the settings that hold for the whole server.
+/// The mounts and relays by name, and the server-wide settings.
 pub(super) struct Config<'a> {
     named: BTreeMap<String, Vec<Element<'a>>>,
-    /// A default without a name has no pattern and holds for all mounts.
+    /// Default and pattern mounts. A default without a name has no pattern and applies to all mounts.
     shared: Vec<(Option<glob::Pattern>, Element<'a>)>,
     pub(super) relays: BTreeMap<String, Element<'a>>,
     pub(super) fallbacks: BTreeSet<String>,
@@ -42,13 +43,13 @@ impl<'a> Config<'a> {
                 (None, Some(name)) => named.entry(name).or_default().push(mount),
                 (None, None) if !is_default(&mount) => {}
                 (pattern, _) => {
-                    shared_bytes += mount.range().len();
+                    shared_bytes += mount.source_bytes();
                     shared.push((pattern, mount));
                 }
             }
             if shared_bytes > SHARED_BYTES_MAX {
                 let limit = size(SHARED_BYTES_MAX as u64);
-                return Err(format!("its default mounts and mount patterns are larger than the limit of {limit}"));
+                return Err(format!("the default mounts and mount patterns exceed the limit of {limit}"));
             }
         }
         let mut relays = BTreeMap::new();
@@ -72,17 +73,17 @@ impl<'a> Config<'a> {
         })
     }
 
-    /// The `<mount>`s that hold for a name, in the order of the file, with the defaults last.
+    /// The `<mount>` elements that apply to a name, in file order, with the defaults last.
     pub(super) fn layers(&self, name: &str) -> Vec<Element<'a>> {
         let shared = self.shared.iter().filter(|(pattern, _)| pattern.as_ref().is_none_or(|it| it.matches(name)));
         let own = self.named.get(name).into_iter().flatten();
         let mut layers: Vec<_> = own.chain(shared.map(|(_, mount)| mount)).copied().collect();
-        layers.sort_by_key(|mount| (is_default(mount), mount.id().get()));
+        layers.sort_by_key(|mount| (is_default(mount), mount.index()));
         layers
     }
 }
 
-/// The name as a pattern of `fnmatch`, to which several stars are one; `None` if it is a plain name.
+/// Parses the name as an `fnmatch` pattern, in which repeated stars count as one. Returns `None` for a plain name.
 fn pattern(name: &str) -> Option<glob::Pattern> {
     let mut letters: Vec<char> = name.contains(WILDCARDS).then(|| name.chars().collect())?;
     letters.dedup_by(|one, other| (*one, *other) == ('*', '*'));
@@ -92,3 +93,5 @@ fn pattern(name: &str) -> Option<glob::Pattern> {
 pub(super) fn path(name: &str) -> String {
     format!("/{}", name.trim_start_matches('/'))
 }
+
+//~ of>new asks_elsewhere>has_external_auth

@@ -4,22 +4,23 @@ use std::{borrow::Cow, collections::HashMap};
 
 use autoradio_runtime::input::size;
 use encoding_rs::{Encoding, WINDOWS_1252};
-use roxmltree::{Document, ParsingOptions};
 
-/// Elements, texts and comments together: 10,000 mounts with 30 settings each have 900,000. Each takes about 100 bytes.
-const NODES_MAX: u32 = 1_500_000;
+use super::{
+    parser::{self, ENTITY_DEPTH_MAX},
+    tree::Document,
+};
+
 /// The parser compares each attribute of an element with all the others. Icecast's elements have fewer than 20.
 const ATTRIBUTES_MAX: usize = 256;
-/// The parser copies the inherited namespaces into each element that declares one. Icecast uses none.
+/// The parser searches the declared namespaces for each prefixed name. Icecast uses none.
 const NAMESPACES_MAX: usize = 100;
-/// The parser searches the declared entities for each reference.
+/// The size of each entity is computed once per level of nesting.
 const ENTITIES_MAX: usize = 256;
 /// The text that all entity references may expand to.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
-/// The parser refuses entities that are nested more deeply.
-const ENTITY_DEPTH_MAX: usize = 10;
 
-/// Decodes by the byte order mark, else as UTF-8 if that is valid, else as the XML declaration says, else as Latin-1.
+/// Decodes the file. The encoding is the first that applies: the byte order mark, valid UTF-8, the XML declaration,
+/// Latin-1.
 pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
     if let (None, Ok(text)) = (Encoding::for_bom(bytes), std::str::from_utf8(bytes)) {
         return text.into();
@@ -33,13 +34,9 @@ pub(super) fn decode(bytes: &[u8]) -> Cow<'_, str> {
     declared().unwrap_or(WINDOWS_1252).decode(bytes).0
 }
 
-pub(super) fn parse(text: &str) -> Result<Document<'_>, String> {
+pub(super) fn parse(text: &str) -> Result<Document, String> {
     check_markup(text).and_then(|()| check_entities(text))?;
-    let options = ParsingOptions { allow_dtd: true, nodes_limit: NODES_MAX, ..ParsingOptions::default() };
-    Document::parse_with_options(text, options).map_err(|error| match error {
-        roxmltree::Error::NodesLimitReached => format!("it has more than {NODES_MAX} XML nodes; split it"),
-        error => format!("it is not valid XML: {error}"),
-    })
+    parser::parse(text)
 }
 
 fn check_markup(text: &str) -> Result<(), String> {
@@ -49,7 +46,7 @@ fn check_markup(text: &str) -> Result<(), String> {
         return Err(format!("an element has more than {ATTRIBUTES_MAX} attributes"));
     }
     if text.matches("xmlns").count() > NAMESPACES_MAX {
-        return Err(format!("it declares more than {NAMESPACES_MAX} XML namespaces"));
+        return Err(format!("the file declares more than {NAMESPACES_MAX} XML namespaces"));
     }
     Ok(())
 }
@@ -59,13 +56,13 @@ fn check_entities(text: &str) -> Result<(), String> {
     let declarations = text.match_indices("<!ENTITY").take(ENTITIES_MAX + 1);
     let entities: Vec<_> = declarations.map(|(at, keyword)| name_and_value(&text[at + keyword.len()..])).collect();
     if entities.len() > ENTITIES_MAX {
-        return Err(format!("it declares more than {ENTITIES_MAX} XML entities"));
+        return Err(format!("the file declares more than {ENTITIES_MAX} XML entities"));
     }
     // The first condition bounds the work for the second.
     let declared_bytes: usize = entities.iter().map(|(name, value)| name.len() + value.len()).sum();
     if declared_bytes > EXPANDED_BYTES_MAX || referenced_bytes(text, &expanded_sizes(&entities)) > EXPANDED_BYTES_MAX {
         let limit = size(EXPANDED_BYTES_MAX as u64);
-        return Err(format!("its XML entities may expand to more than {limit}; replace them with their text"));
+        return Err(format!("the XML entities may expand to more than {limit}; replace them with their text"));
     }
     Ok(())
 }

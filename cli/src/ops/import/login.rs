@@ -1,20 +1,20 @@
-//! Who may send and who may listen, by 2.4's passwords and by 2.5's roles.
+//! Reads the access rules for sources and listeners: passwords in Icecast 2.4, roles in 2.5.
 
 use super::xml::{Element, children, option, text};
 
-/// 2.5's roles; in 2.4 `<authentication type="…">` is one itself.
+/// The `<role>` elements of Icecast 2.5. In 2.4, `<authentication type="…">` is itself a role.
 fn roles(parent: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     let all = children(parent, "authentication").flat_map(|it| std::iter::once(it).chain(children(it, "role")));
     all.filter(|role| role.has_attribute("type"))
 }
 
-/// Whether a role's list of methods or pages has one of these.
+/// Whether the comma-separated list in `attribute` contains one of `words`.
 fn lists(role: Element<'_>, attribute: &str, words: &[&str]) -> bool {
     let list = role.attribute(attribute).unwrap_or_default().to_ascii_lowercase();
     list.split(',').any(|word| words.contains(&word.trim()))
 }
 
-/// User and password of sources, as a mount or the root has them.
+/// The username and password for sources, from a `<mount>` or from the root element.
 pub(super) fn of_source(parent: Element<'_>) -> Option<(&str, &str)> {
     let own = text(parent, "password").map(|password| (text(parent, "username").unwrap_or("source"), password));
     let shared = children(parent, "authentication").chain([parent]).find_map(|it| text(it, "source-password"));
@@ -29,7 +29,7 @@ fn is_for_sources(role: Element<'_>) -> bool {
     names_them(role) || children(role, "acl").any(names_them)
 }
 
-/// Whether something stands in listeners' way here. In doubt, it does.
+/// Whether the element restricts who may listen. An unknown type of role counts as a restriction.
 pub(super) fn restricts_listeners(parent: Element<'_>) -> bool {
     let denies = |it: Element<'_>| {
         it.has_attribute("deny-all") || it.has_attribute("deny-web") || lists(it, "deny-method", &["get"])
@@ -44,7 +44,9 @@ pub(super) fn restricts_listeners(parent: Element<'_>) -> bool {
     })
 }
 
-/// Whether another program or file is asked about anybody.
+/// Whether any role authenticates against an external program or file.
 pub(super) fn asks_elsewhere(parent: Element<'_>) -> bool {
     roles(parent).any(|role| !matches!(role.attribute("type"), Some("static" | "anonymous")))
 }
+
+//~ lists>list_contains of_source>source_credentials names_them>names_source_method meets_them>applies_to_listeners asks_elsewhere>has_external_auth

@@ -1,11 +1,13 @@
-//! From `icecast.xml` of 2.4 or 2.5 to mounts. What is not taken over is named. Pure.
+//! Converts an `icecast.xml` of Icecast 2.4 or 2.5 to mounts, with a note for everything that is not imported. No IO.
 
 mod config;
 mod document;
 mod login;
+mod parser;
 mod relay;
 #[cfg(test)]
 mod tests;
+mod tree;
 mod xml;
 
 use std::collections::BTreeSet;
@@ -21,7 +23,7 @@ use self::{
 };
 use super::mounts_file;
 
-/// Elements of a mount whose text is a setting's, and that setting.
+/// Elements of `<mount>` whose text is copied unchanged, each with the name of its setting.
 const SAME: &[(&str, &str)] = &[
     ("stream-name", "title"),
     ("stream-description", "description"),
@@ -29,38 +31,38 @@ const SAME: &[(&str, &str)] = &[
     ("genre", "genre"),
     ("charset", "charset"),
 ];
-/// The others that are read.
+/// The other elements of `<mount>` that are imported.
 const READ: [&str; 8] =
     ["mount-name", "username", "password", "authentication", "public", "max-listeners", "fallback-mount", "relay"];
-/// What is not taken over wherever it stands, and what there is instead.
+/// Elements that are never imported, each with advice on what to use instead.
 const INSTEAD: [(&[&str], &str); 8] = [
-    (&["burst-size"], "a burst is a time here, 5 s or more unless edit-mount --burst says otherwise"),
+    (&["burst-size"], "the burst is a duration, 5 s or more by default; change it with edit-mount --burst"),
     (&["on-connect", "on-disconnect", "event-bindings"], "see radioctl hook add"),
-    (&["fallback-override"], "listeners always return to a source that is back"),
-    (&["master-server"], "make each of its mounts with create-mount --relay"),
+    (&["fallback-override"], "listeners always return to the source when it reconnects"),
+    (&["master-server"], "create each of its mounts with create-mount --relay"),
     (&["include"], "import each included file too, inside <icecast>"),
-    (&["clients"], "each node has its --max-clients"),
-    (&["accesslog"], "each node has its --access-log"),
-    (&["alias", "resource", "directory", "yp-directory", "deny-ip", "allow-ip"], "there is no such setting"),
+    (&["clients"], "use --max-clients on each node"),
+    (&["accesslog"], "use --access-log on each node"),
+    (&["alias", "resource", "directory", "yp-directory", "deny-ip", "allow-ip"], "autoradio has no equivalent"),
 ];
-/// The password of Icecast's example, which everybody knows.
+/// The well-known password from Icecast's example configuration.
 const KNOWN_PASSWORD: &str = "hackme";
 
-/// What a configuration comes to.
+/// The result of an import.
 #[derive(Debug, Default)]
 pub(super) struct Imported {
     pub(super) mounts: Vec<WantedMount>,
-    /// What is left out, or will be different.
+    /// Messages about what is skipped or will behave differently.
     pub(super) notes: Vec<String>,
 }
 
-/// The mounts that it names, and `more`, but for `except`.
+/// Imports the mounts that the file mentions and those in `more`, without those in `except`.
 pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<Imported, String> {
     let file = document::decode(bytes);
     let document = document::parse(&file)?;
     let root = document.root_element();
     if !root.has_tag_name("icecast") {
-        return Err("it is no configuration of Icecast: that begins with <icecast>".into());
+        return Err("the file is not an Icecast configuration: its root element must be <icecast>".into());
     }
     let config = Config::of(root)?;
     let mut names: BTreeSet<String> = config.names.iter().chain(more).map(|name| path(name)).collect();
@@ -71,7 +73,7 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
             _ if except.contains(name) => return false,
             _ if name.contains(WILDCARDS) => "it is a pattern; name each mount with --mount",
             _ if config.restricts_listeners || config.layers(name).into_iter().any(login::restricts_listeners) => {
-                "its listeners must log in, and here it would be open to all"
+                "it requires listeners to log in, and after the import it would be open to everyone"
             }
             _ => return true,
         };
@@ -86,17 +88,20 @@ pub(super) fn read(bytes: &[u8], more: &[String], except: &[String]) -> Result<I
         bytes += imported.mounts.last().map_or(0, Message::encoded_len);
         bytes += imported.notes[notes_before..].iter().map(String::len).sum::<usize>();
         if bytes > APPLY_BYTES_MAX {
-            return Err(format!("its mounts' settings exceed the limit of {}; split it", size(APPLY_BYTES_MAX as u64)));
+            return Err(format!(
+                "the mounts' settings exceed the limit of {}; split the file",
+                size(APPLY_BYTES_MAX as u64)
+            ));
         }
     }
     for (elements, instead) in INSTEAD {
-        let found = elements.iter().filter(|name| root.descendants().any(|it| it.has_tag_name(**name)));
-        imported.notes.extend(found.map(|name| format!("<{name}> is not taken over: {instead}.")));
+        let found = elements.iter().filter(|name| root.descendants().any(|it| it.has_tag_name(name)));
+        imported.notes.extend(found.map(|name| format!("<{name}> is not imported: {instead}.")));
     }
     if more.is_empty() {
         imported
             .notes
-            .push("Icecast takes sources on mounts that its file does not name: add those with --mount.".into());
+            .push("Icecast also accepts sources on mounts that its file does not list: add those with --mount.".into());
     }
     Ok(imported)
 }
@@ -113,7 +118,7 @@ impl Imported {
             .map_err(|why| format!("{name}: {why}"))?;
         let mut table: Table = relayed.unwrap_or_default();
         if config.fallbacks.contains(name) && table.remove("relay-on-demand") == Some(true.into()) {
-            note("it is fetched all the time, since it is a fallback");
+            note("the relay runs permanently instead of on demand, because it is a fallback");
         }
         let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         table.extend(SAME.iter().filter_map(|&(element, key)| Some((key.into(), one_line(given(element)?).into()))));
@@ -127,18 +132,18 @@ impl Imported {
             None => {}
         }
         if relay.is_none() && layers.iter().all(is_default) && config.fallbacks.contains(name) {
-            note("it is only named as a fallback; if that was a file in the webroot, see radioctl put-file");
+            note("it appears only as a fallback; if it was a file in the webroot, see radioctl put-file");
         }
-        let elements = layers.iter().flat_map(Element::children).filter(Element::is_element);
-        let unknown: BTreeSet<_> = elements.map(|it| it.tag_name().name()).filter(|it| !is_known(it)).collect();
-        unknown.into_iter().for_each(|element| note(&format!("<{element}> is not taken over")));
+        let elements = layers.iter().flat_map(|mount| mount.children());
+        let unknown: BTreeSet<_> = elements.map(Element::name).filter(|it| !is_known(it)).collect();
+        unknown.into_iter().for_each(|element| note(&format!("<{element}> is not imported")));
         let logins = || layers.iter().copied();
         if config.asks_elsewhere || logins().any(login::asks_elsewhere) {
-            note("the URLs and files of <authentication> are not taken over");
+            note("the URLs and files of <authentication> are not imported");
         }
         let (user, mut password) = logins().find_map(login::of_source).or(config.source_login).unwrap_or_default();
         if password == KNOWN_PASSWORD {
-            note("its password was that of Icecast's example, and is replaced");
+            note("the password from Icecast's example configuration is replaced with a new one");
             password = "";
         }
         self.mounts.push(WantedMount {
@@ -155,3 +160,5 @@ fn is_known(element: &str) -> bool {
         || SAME.iter().any(|(name, _)| *name == element)
         || INSTEAD.iter().any(|(names, _)| names.contains(&element))
 }
+
+//~ SAME>COPIED_ELEMENTS READ>CONVERTED_ELEMENTS INSTEAD>UNSUPPORTED_ELEMENTS KNOWN_PASSWORD>EXAMPLE_PASSWORD Imported>Import why>reason instead>advice most>max

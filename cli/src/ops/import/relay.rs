@@ -1,4 +1,4 @@
-//! `<relay>`: with its server in itself (2.4), or in `<upstream>`s (2.5).
+//! Converts a `<relay>`. Icecast 2.4 has the server directly in the element, and 2.5 has it in `<upstream>` children.
 
 use toml::Table;
 use url::{Host, Url};
@@ -8,24 +8,24 @@ use super::xml::{Element, children, is_default, is_true, text};
 /// Each upstream is combined with every default one. A node accepts eight URLs for a relay.
 const UPSTREAMS_MAX: usize = 16;
 
-/// The mount that it feeds.
+/// The local mount that the relay feeds.
 pub(super) fn local_mount(relay: Element<'_>) -> Option<&str> {
     let of_mount = || text(relay.parent_element().filter(|it| it.has_tag_name("mount"))?, "mount-name");
     let remote = || std::iter::once(relay).chain(children(relay, "upstream")).find_map(|it| text(it, "mount"));
     text(relay, "local-mount").or_else(of_mount).or_else(remote)
 }
 
-/// Its settings, by their names in `mounts.toml`.
+/// The relay's settings, under their keys in a mounts file.
 pub(super) fn settings(relay: Element<'_>, on_demand_by_default: bool) -> Result<Table, String> {
     let (defaults, mut upstreams): (Vec<_>, Vec<_>) = children(relay, "upstream").partition(is_default);
     if defaults.len() + upstreams.len() > UPSTREAMS_MAX {
-        return Err(format!("its relay has more than {UPSTREAMS_MAX} upstreams"));
+        return Err(format!("the relay has more than {UPSTREAMS_MAX} upstreams"));
     }
     if upstreams.is_empty() {
         upstreams.push(relay);
     }
     let urls = upstreams.into_iter().map(|upstream| url(&[&[upstream], &defaults[..], &[relay]].concat()));
-    let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or("its relay's server and port make no URL")?;
+    let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or("the relay's server and port do not form a valid URL")?;
     let on_demand = text(relay, "on-demand").map_or(on_demand_by_default, is_true);
     Ok(Table::from_iter([
         ("relay".into(), urls.iter().map(Url::as_str).collect::<Vec<_>>().into()),
@@ -34,7 +34,7 @@ pub(super) fn settings(relay: Element<'_>, on_demand_by_default: bool) -> Result
     ]))
 }
 
-/// Of the first of these elements that says something, part by part.
+/// Builds a URL, taking each part from the first element that has it.
 fn url(elements: &[Element<'_>]) -> Option<Url> {
     let part = |name| elements.iter().find_map(|element| text(*element, name));
     let (server, port) = (part("server").unwrap_or("127.0.0.1"), part("port").unwrap_or("8000"));

@@ -1,4 +1,4 @@
-//! Configurations in the forms of both versions.
+//! Tests with configurations of Icecast 2.4 and 2.5.
 
 use autoradio_proto::admin::MountSettings;
 
@@ -27,7 +27,7 @@ fn version_2_4() {
     assert_eq!((live.fallback.join(","), settings[2].public), ("/loop".into(), Some(true)));
     assert_eq!(relay.urls, ["http://u:p%40%2541@10.0.0.1:8001/x"]);
     assert!(relay.allow_private && !relay.on_demand);
-    assert!(notes.contains("/live: <intro> is not") && notes.contains("/loop: it is fetched all"), "{notes}");
+    assert!(notes.contains("/live: <intro> is not") && notes.contains("/loop: the relay runs permanently"), "{notes}");
 }
 
 #[test]
@@ -116,5 +116,7 @@ fn files_that_would_expand_without_bound_are_refused() {
         assert!(error.contains(said), "{error}");
     }
     let deep = format!("{}{}", "<a>".repeat(50_000), "</a>".repeat(50_000));
-    assert!(imported(&deep, &[]).0.is_empty(), "nesting uses no stack");
+    assert!(imported(&deep, &[]).0.is_empty(), "deep nesting must not overflow the stack");
 }
+
+//~ what_was_closed_to_listeners_is_not_opened>mounts_with_listener_authentication_are_skipped said>expected

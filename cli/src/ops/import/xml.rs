@@ -1,7 +1,6 @@
 //! Elements of `icecast.xml`, read as Icecast reads them.
 
-/// An element.
-pub(super) type Element<'a> = roxmltree::Node<'a, 'a>;
+pub(super) use super::tree::Element;
 
 pub(super) fn children<'a>(parent: Element<'a>, name: &'a str) -> impl Iterator<Item = Element<'a>> {
     parent.children().filter(move |child| child.has_tag_name(name))
@@ -9,10 +8,10 @@ pub(super) fn children<'a>(parent: Element<'a>, name: &'a str) -> impl Iterator<
 
 /// The text of the last child of this name, unless it is empty.
 pub(super) fn text<'a>(parent: Element<'a>, name: &'a str) -> Option<&'a str> {
-    children(parent, name).last()?.text().map(str::trim).filter(|text| !text.is_empty())
+    Some(children(parent, name).last()?.text().trim()).filter(|text| !text.is_empty())
 }
 
-/// 2.4 has numbers, of which -1 leaves it to the source; 2.5 has words too.
+/// Parses a boolean. Icecast 2.4 uses numbers, where -1 leaves the choice to the source. 2.5 also accepts words.
 pub(super) fn is_true(text: &str) -> bool {
     ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word)) || text.parse().is_ok_and(|n: i64| n > 0)
 }

@@ -1,4 +1,4 @@
-//! Makes mounts what they are wanted to be. They are checked as they will be together, so that their order does not matter.
+//! The `ApplyMounts` RPC. All mounts are validated in their final state, so their order in the request does not matter.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,17 +20,17 @@ use crate::{
     context::Context,
 };
 
-/// Changes in one transaction, which may have 128 comparisons: two for each.
+/// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const TOGETHER_MAX: usize = 64;
-/// The values of one transaction, unless a single mount is larger: half of what a command may have.
+/// The total size of the values in one transaction, unless a single mount is larger: half the limit for a command.
 const TOGETHER_BYTES_MAX: usize = 1 << 20;
 
-/// What is to happen to one mount.
+/// The planned change to one mount.
 struct Step {
     name: MountName,
-    /// `None` to delete it.
+    /// The new configuration, or `None` to delete the mount.
     mount: Option<Mount>,
-    /// For one that is new: its password, or nothing to have one made.
+    /// Present for a new mount: its password, or an empty string to generate one.
     password: Option<String>,
     change: MountChange,
 }
@@ -42,13 +42,12 @@ pub(super) async fn run(
 ) -> Result<ApplyMountsReply, Status> {
     let (wanted, dry_run) = (request.mounts.len(), request.dry_run);
     if wanted > APPLY_MOUNTS_MAX {
-        let why =
-            format!("{wanted} mounts are more than the limit of {APPLY_MOUNTS_MAX} in one request; split the file");
+        let why = format!("{wanted} mounts exceed the limit of {APPLY_MOUNTS_MAX} per request; split the file");
         return Err(Status::invalid_argument(why));
     }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
-    // Thousands of mounts take long enough to delay audio and heartbeats.
+    // Planning thousands of mounts on an async worker would delay audio and heartbeats.
     let planned = spawn_blocking(move || plan(&view, &request)).await;
     let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
@@ -64,7 +63,7 @@ pub(super) async fn run(
         match written {
             Ok(()) => reply.changes.extend(together.iter().map(|step| step.change.clone())),
             Err(status) if reply.changes.is_empty() => return Err(status),
-            // The passwords of what was made must still be told.
+            // The caller still needs the passwords of the mounts that were created.
             Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
         }
     }
@@ -99,7 +98,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     for wanted in &request.mounts {
         let name = parse(&wanted.name)?;
         if !named.insert(name.clone()) {
-            return Err(unfit(&name, "it is named twice"));
+            return Err(unfit(&name, "the mount is listed twice"));
         }
         let present = view.catalog.mounts.get(&name);
         if present.is_some() && request.only_new {
@@ -121,7 +120,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
             });
         }
     }
-    // A sibling in AAC is in no file: it goes when its mount wants it no more.
+    // AAC siblings are never listed in a file. The cluster deletes one when its mount turns `hls-aac` off.
     for (name, _) in
         view.catalog.mounts.iter().filter(|(name, it)| request.prune && !named.contains(name) && !hls::is_sibling(it))
     {
@@ -131,7 +130,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     let (sids_before, sids_after) = (shared_sids(&view.catalog), shared_sids(&after.catalog));
     for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !hls::is_sibling(mount)) {
         let Err(why) = check(&after, &sids_after, name, mount) else { continue };
-        // What was wrong before, and is not touched, stops nothing.
+        // An existing problem in an unchanged mount does not block the request.
         if view.catalog.mounts.get(name) != Some(mount) || check(view, &sids_before, name, mount).is_ok() {
             return Err(unfit(name, &why));
         }
@@ -139,7 +138,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     Ok(steps)
 }
 
-/// With the settings that are wanted, and no others. Passwords and djs stay.
+/// Resets the `known` settings and applies the wanted ones. Passwords and DJs are kept.
 fn as_wanted(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
     relay_urls::restore(&mount, &mut wanted_settings)?;
@@ -169,7 +168,7 @@ fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, moun
 }
 
 async fn give_passwords(steps: &mut [Step]) -> Result<(), Status> {
-    // Hashing is slow, and most of an Icecast's mounts share one password.
+    // Hashing is slow, and most mounts imported from Icecast share one password.
     let mut hashes: BTreeMap<&str, String> = BTreeMap::new();
     for step in steps {
         let (Some(mount), Some(given)) = (&mut step.mount, step.password.as_deref()) else { continue };
@@ -185,7 +184,7 @@ async fn give_passwords(steps: &mut [Step]) -> Result<(), Status> {
     Ok(())
 }
 
-/// Writes all of these or none, if they are still as in the catalog that they were planned by.
+/// Writes the steps atomically, provided that their mounts have not changed since `catalog` was read.
 async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Step]) -> Result<(), Status> {
     let mut txn = TxnRequest::default();
     for Step { name, mount, .. } in steps {
@@ -198,7 +197,7 @@ async fn write(context: &Context, asker: &Asker, catalog: &Catalog, steps: &[Ste
         });
     }
     let is_written = mounts::transact(&context.raft, asker, txn).await?;
-    is_written.then_some(()).ok_or_else(|| Status::aborted("mounts were changed by others at the same time; try again"))
+    is_written.then_some(()).ok_or_else(|| Status::aborted("mounts were changed concurrently; try again"))
 }
 
 #[cfg(test)]
@@ -231,3 +230,5 @@ mod tests {
         assert_eq!(transactions(&steps).map(<[Step]>::len).collect::<Vec<_>>(), [2, 64, 3, 1]);
     }
 }
+
+//~ TOGETHER_MAX>BATCH_CHANGES_MAX TOGETHER_BYTES_MAX>BATCH_BYTES_MAX together>batch unfit>invalid_mount why>reason as_wanted>with_wanted_settings give_passwords>assign_passwords asker>caller named>listed a_stream_id_that_two_mounts_share_is_refused>duplicate_stream_id_is_rejected

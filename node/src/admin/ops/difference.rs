@@ -1,4 +1,5 @@
-//! How two mounts differ, setting by setting, without secrets. Read off their stored form, so that no setting is overlooked. Pure.
+//! Lists the settings in which two mounts differ, with secrets redacted. It compares their stored JSON, so a new
+//! setting needs no code here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use serde_json::Value;
 pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     let [old, new] = [old, new].map(|mount| {
         let mut settings = BTreeMap::new();
-        flatten("", serde_json::to_value(mount).expect("it is plain data"), &mut settings);
+        flatten("", serde_json::to_value(mount).expect("a mount always serializes"), &mut settings);
         settings
     });
     let names: BTreeSet<_> = old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)).collect();
@@ -22,7 +23,7 @@ pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     names.into_iter().map(change).collect()
 }
 
-/// What is set, by names with dots.
+/// Collects the values that are set, under dotted names such as `relay.urls`.
 fn flatten(name: &str, value: Value, into: &mut BTreeMap<String, Value>) {
     match value {
         Value::Object(fields) => {
@@ -69,3 +70,5 @@ mod tests {
         assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c?…>http://…@b.test/c?…"]);
     }
 }
+
+//~ shown>format_value another_password_in_a_url_is_a_difference_and_is_not_shown>changed_url_password_is_reported_but_redacted

@@ -1,0 +1,306 @@
+//! Builds a [`Document`] from the events of quick-xml.
+//!
+//! quick-xml only splits its input into events. This module expands entities and rejects XML that is not well-formed.
+//! Of the document type declaration it reads only the entities, and does not check the rest.
+
+use std::{collections::HashMap, fmt::Display, ops::Range};
+
+use quick_xml::{
+    Reader, XmlVersion,
+    escape::resolve_predefined_entity,
+    events::{BytesRef, BytesStart, Event},
+    name::{PrefixDeclaration, QName},
+};
+
+use super::tree::{Document, Node};
+
+/// The limit on elements, texts and comments together. 10,000 mounts with 30 settings each have 900,000.
+const NODES_MAX: usize = 1_500_000;
+/// Entities that are nested more deeply are taken to be a loop.
+pub(super) const ENTITY_DEPTH_MAX: usize = 10;
+/// The limit on the references that one reference in the document may expand to.
+const NESTED_REFERENCES_MAX: usize = 255;
+
+/// Parses `text`. The caller must have bounded the size to which its entities expand.
+pub(super) fn parse(text: &str) -> Result<Document, String> {
+    let mut parser = Parser { text, ..Parser::default() };
+    if let Some((at, invalid)) = text.char_indices().find(|(_, c)| !is_xml_char(*c)) {
+        return Err(parser.error(at, format!("the character {invalid:?} is not allowed")));
+    }
+    parser.read(0..text.len(), 0)?;
+    if parser.nodes.is_empty() {
+        return Err(parser.error(text.len(), "there is no root element"));
+    }
+    Ok(Document(parser.nodes))
+}
+
+/// An element whose end tag has not been read yet.
+struct OpenElement {
+    index: usize,
+    /// The offset of the start tag.
+    start: usize,
+    /// The number of namespace prefixes that were in scope before this element.
+    outer_prefixes: usize,
+    /// Whether the element has contained only text so far.
+    has_only_text: bool,
+}
+
+#[derive(Default)]
+struct Parser<'a> {
+    text: &'a str,
+    nodes: Vec<Node>,
+    open: Vec<OpenElement>,
+    /// The namespace prefixes in scope.
+    prefixes: Vec<String>,
+    /// The position of each entity's value in `text`. `None` until the document type declaration has been read.
+    entities: Option<HashMap<&'a str, Range<usize>>>,
+    node_count: usize,
+    nested_references: usize,
+    /// Whether the previous event was text. Adjacent texts count as one node.
+    is_in_text: bool,
+}
+
+impl Parser<'_> {
+    /// Reads the document (`depth` 0) or the value of an entity, which may contain elements.
+    fn read(&mut self, range: Range<usize>, depth: usize) -> Result<(), String> {
+        let (text, outer_elements) = (self.text, self.open.len());
+        let mut reader = Reader::from_str(&text[range.clone()]);
+        reader.config_mut().check_comments = true;
+        reader.config_mut().expand_empty_elements = true;
+        let offset = |position: u64| usize::try_from(position).map_or(range.end, |position| range.start + position);
+        loop {
+            let at = offset(reader.buffer_position());
+            let event = reader.read_event().map_err(|error| self.error(offset(reader.error_position()), error))?;
+            let end = offset(reader.buffer_position());
+            let is_inside_root = !self.open.is_empty();
+            match event {
+                Event::Start(tag) if is_inside_root || self.nodes.is_empty() => self.start_element(&tag, at)?,
+                Event::End(_) => self.end_element(end),
+                Event::Text(content) if is_inside_root => match content.find("]]>") {
+                    Some(found) => return Err(self.error(at + found, "]]> is not allowed in text")),
+                    None => self.add_text(&content.xml10_content())?,
+                },
+                Event::Text(content) => {
+                    if let Some(found) = content.find(|c: char| !c.is_ascii_whitespace()) {
+                        return Err(self.error(at + found, "text outside the root element"));
+                    }
+                }
+                Event::CData(content) if is_inside_root => self.add_text(&content.xml10_content())?,
+                Event::GeneralRef(reference) if is_inside_root => self.expand(&reference, at, depth)?,
+                Event::Comment(_) | Event::PI(_) => self.add_markup()?,
+                Event::Decl(declaration) if declaration.contains(['<', '>']) => {
+                    return Err(self.error(at, "the XML declaration must end with ?>"));
+                }
+                Event::Decl(declaration) if at == 0 => drop(declaration.version().map_err(|it| self.error(at, it))?),
+                Event::DocType(_) if self.nodes.is_empty() && self.entities.is_none() => {
+                    self.entities = Some(declared_entities(text, at..end));
+                }
+                Event::Decl(_) | Event::DocType(_) => return Err(self.error(at, "misplaced declaration")),
+                Event::Eof => {
+                    let Some(open) = self.open[outer_elements..].last() else { return Ok(()) };
+                    return Err(self.error(open.start, format!("<{}> is not closed", self.nodes[open.index].name)));
+                }
+                _ => return Err(self.error(at, "content outside the root element")),
+            }
+        }
+    }
+
+    fn start_element(&mut self, tag: &BytesStart<'_>, at: usize) -> Result<(), String> {
+        self.add_markup()?;
+        let outer_prefixes = self.prefixes.len();
+        let (mut names, mut attributes) = (vec![tag.name()], Vec::new());
+        for attribute in tag.attributes() {
+            let attribute = attribute.map_err(|error| self.error(at, error))?;
+            if attribute.value.contains('<') {
+                return Err(self.error(at, "an attribute value contains <; write &lt;"));
+            }
+            let resolve = |name: &str| resolve_predefined_entity(name).or_else(|| self.text.get(self.entity(name)?));
+            let value = attribute.normalized_value_with(XmlVersion::Explicit1_0, ENTITY_DEPTH_MAX, resolve);
+            let value = value.map_err(|error| self.error(at, error))?.into_owned();
+            match attribute.key.as_namespace_binding() {
+                Some(PrefixDeclaration::Named(prefix)) => self.prefixes.push(prefix.into()),
+                Some(PrefixDeclaration::Default) => {}
+                None => {
+                    names.push(attribute.key);
+                    attributes.push((attribute.key.local_name().into_inner().into(), value));
+                }
+            }
+        }
+        names.into_iter().try_for_each(|name| self.check_name(name, at))?;
+        let (name, parent) = (tag.local_name().into_inner().into(), self.open.last().map(|open| open.index));
+        self.open.push(OpenElement { index: self.nodes.len(), start: at, outer_prefixes, has_only_text: true });
+        self.nodes.push(Node { name, attributes, parent, ..Node::default() });
+        Ok(())
+    }
+
+    /// quick-xml has already checked that the end tag matches the start tag.
+    fn end_element(&mut self, end: usize) {
+        let Some(open) = self.open.pop() else { return };
+        self.nodes[open.index].end = self.nodes.len();
+        self.nodes[open.index].source_bytes = end.saturating_sub(open.start);
+        self.prefixes.truncate(open.outer_prefixes);
+        self.is_in_text = false;
+    }
+
+    fn check_name(&self, name: QName<'_>, at: usize) -> Result<(), String> {
+        let (local, prefix) = name.decompose();
+        if !is_name(local.into_inner()) {
+            return Err(self.error(at, format!("{:?} is not a valid name", name.into_inner())));
+        }
+        match prefix.map(|prefix| prefix.into_inner()) {
+            Some(prefix) if prefix != "xml" && !self.prefixes.iter().any(|declared| declared == prefix) => {
+                Err(self.error(at, format!("unknown namespace prefix {prefix:?}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn entity(&self, name: &str) -> Option<Range<usize>> {
+        self.entities.as_ref()?.get(name).cloned()
+    }
+
+    fn expand(&mut self, reference: &BytesRef<'_>, at: usize, depth: usize) -> Result<(), String> {
+        let name: &str = reference;
+        match reference.resolve_char_ref().map_err(|error| self.error(at, error))? {
+            Some(c) if is_xml_char(c) => return self.add_text(c.encode_utf8(&mut [0; 4])),
+            Some(c) => return Err(self.error(at, format!("the character {c:?} is not allowed"))),
+            None => {}
+        }
+        if let Some(text) = resolve_predefined_entity(name) {
+            return self.add_text(text);
+        }
+        let value = self.entity(name).ok_or_else(|| self.error(at, format!("unknown entity &{name};")))?;
+        self.nested_references = if depth == 0 { 0 } else { self.nested_references + 1 };
+        if depth >= ENTITY_DEPTH_MAX || self.nested_references > NESTED_REFERENCES_MAX {
+            return Err(self.error(at, "entities form a loop or refer to too many other entities"));
+        }
+        self.read(value, depth + 1)
+    }
+
+    fn add_text(&mut self, text: &str) -> Result<(), String> {
+        if let Some(open) = self.open.last().filter(|open| open.has_only_text) {
+            self.nodes[open.index].text += text;
+        }
+        if std::mem::replace(&mut self.is_in_text, true) { Ok(()) } else { self.count_node() }
+    }
+
+    /// Records a node that is not text.
+    fn add_markup(&mut self) -> Result<(), String> {
+        if let Some(open) = self.open.last_mut() {
+            open.has_only_text = false;
+        }
+        self.is_in_text = false;
+        self.count_node()
+    }
+
+    fn count_node(&mut self) -> Result<(), String> {
+        self.node_count += 1;
+        // The document itself is one more node.
+        if self.node_count < NODES_MAX {
+            return Ok(());
+        }
+        Err(format!("the file has more than {NODES_MAX} XML nodes; split it"))
+    }
+
+    /// An error message with the line and column of the byte offset `at`.
+    fn error(&self, at: usize, reason: impl Display) -> String {
+        let before = self.text.char_indices().take_while(|(offset, _)| *offset < at);
+        let (line, column) =
+            before.fold((1, 1), |(line, column), (_, c)| if c == '\n' { (line + 1, 1) } else { (line, column + 1) });
+        format!("the file is not valid XML: {reason} at {line}:{column}")
+    }
+}
+
+/// Finds the value of each internal entity in the document type declaration at `range`. The first declaration of a
+/// name counts. External entities and parameter entities are skipped, so a reference to one is an error.
+fn declared_entities(text: &str, range: Range<usize>) -> HashMap<&str, Range<usize>> {
+    let (mut entities, mut rest) = (HashMap::new(), text.get(range.clone()).unwrap_or_default());
+    while let Some(found) = rest.find(['<', '"', '\'']) {
+        let (first, after) = rest[found..].split_at(1);
+        if let Some(declaration) = after.strip_prefix("!ENTITY")
+            && let Some((name, literal)) = declaration.trim_ascii_start().split_once(|c: char| c.is_ascii_whitespace())
+            && let Some((quote @ ("\"" | "'"), value)) = literal.trim_ascii_start().split_at_checked(1)
+            && let Some(length) = value.find(quote)
+        {
+            let start = range.end - value.len();
+            entities.entry(name).or_insert(start..start + length);
+        }
+        let terminator = match first {
+            "<" if after.starts_with("!--") => "-->",
+            "<" if after.starts_with('?') => "?>",
+            "<" => "",
+            quote => quote,
+        };
+        rest = after.split_once(terminator).map_or("", |(_, rest)| rest);
+    }
+    entities
+}
+
+/// The `Char` production of XML 1.0.
+fn is_xml_char(c: char) -> bool {
+    matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
+}
+
+/// The `Name` production of XML 1.0 without the colon, except that all characters from U+00C0 on are accepted.
+fn is_name(name: &str) -> bool {
+    let is_start = |c: char| c.is_ascii_alphabetic() || c == '_' || c >= '\u{c0}';
+    name.starts_with(is_start) && name.chars().all(|c| is_start(c) || matches!(c, '0'..='9' | '-' | '.' | '\u{b7}'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_attributes_and_entities_are_decoded() {
+        let document = parse(
+            "<!DOCTYPE a [<!-- <!ENTITY e 'comment'> --><!ENTITY e 'x&amp;y'><!ENTITY e 'second'>\
+             <!ENTITY m '<c>&e;</c>'>]><a xmlns:n='u'><n:b k='&e;&#33;'>1&lt;<![CDATA[&2]]><!-- -->3</n:b>&m;<d/></a>",
+        )
+        .unwrap();
+        let children = document.root_element().children();
+        let children: Vec<_> = children.map(|it| (it.name(), it.text(), it.attribute("k"))).collect();
+        assert_eq!(children, [("b", "1<&2", Some("x&y!")), ("c", "x&y", None), ("d", "", None)]);
+    }
+
+    #[test]
+    fn malformed_xml_is_rejected_with_its_line() {
+        for second_line in [
+            "<b></c></a>",
+            "<b>",
+            "x & y</a>",
+            "&unknown;</a>",
+            "<b k=1/></a>",
+            "<b k='1' k='2'/></a>",
+            "<b k='<'/></a>",
+            "<1/></a>",
+            "<n:b/></a>",
+            "<!-- -- --></a>",
+            "]]></a>",
+            "\u{1}</a>",
+            "</a>text",
+            "</a><a/>",
+            "<?xml version='1.0'?></a>",
+        ] {
+            let error = parse(&format!("<a>\n{second_line}\n")).unwrap_err();
+            assert!(error.contains(" at 2:"), "{second_line}: {error}");
+        }
+        assert!(parse(" ").unwrap_err().contains("no root element"));
+    }
+
+    #[test]
+    fn external_entities_and_loops_are_rejected() {
+        for (declaration, reason) in
+            [("SYSTEM 'other.xml'", "unknown entity"), ("'&e;'", "loop"), ("'<b>'", "not closed")]
+        {
+            let error = parse(&format!("<!DOCTYPE a [<!ENTITY e {declaration}>]><a>&e;</a>")).unwrap_err();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+
+    #[test]
+    fn node_count_is_limited() {
+        let error = parse(&format!("<a>{}</a>", "<?p?>x".repeat(NODES_MAX / 2))).unwrap_err();
+        assert!(error.contains("XML nodes"), "{error}");
+    }
+}

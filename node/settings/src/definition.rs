@@ -1,0 +1,121 @@
+//! The types that describe a setting.
+
+use std::ops::RangeInclusive;
+
+use serde_json::Value;
+
+/// The type of a setting's value. It determines how the value is entered and displayed.
+///
+/// The limits here are for display. `Mount::check` enforces them, and a test checks that the two agree.
+#[derive(Debug)]
+pub enum Kind {
+    /// A duration such as `30s`, stored in milliseconds.
+    Duration(RangeInclusive<u32>),
+    /// A quantity, displayed with its digits in groups of three.
+    Count(RangeInclusive<u32>),
+    /// Any other number that is not negative.
+    Number(RangeInclusive<u32>),
+    /// A number that may be negative.
+    Integer,
+    /// A boolean that is false by default: `--NAME` or `--NAME=false`.
+    Switch,
+    /// A boolean whose default is neither true nor false: `--NAME true` or `--NAME false`.
+    OptionalBool,
+    /// A boolean member of a group: `--NAME`, without a value.
+    Flag,
+    /// A string. The field is its placeholder in the help, such as `URL`.
+    Text(&'static str),
+    /// One of a fixed set of words.
+    Choice(&'static [&'static str]),
+    /// A list of strings: the placeholder of an item, and the maximum number of items.
+    List(&'static str, usize),
+    /// Settings that are set and cleared together. Each member is an option of `create-mount` and requires the first.
+    Group(&'static [Setting]),
+    /// A group that has its own radioctl commands and its own table in a mounts file. `--clear` does not accept it.
+    Section(&'static [Setting]),
+}
+
+/// One setting of a mount, or one member of a group.
+#[derive(Debug)]
+pub struct Setting {
+    /// The name of the option, of the key in a mounts file, and for `--clear`.
+    pub name: &'static str,
+    /// The name of the field in the .proto file, in the stored mount and in JSON.
+    pub field: &'static str,
+    /// The type of the value.
+    pub kind: Kind,
+    /// What the setting does, without a final full stop.
+    pub help: &'static str,
+    /// What applies while the setting is not set. `None` means off or empty.
+    pub default: Option<&'static str>,
+    /// Limits that the kind does not express.
+    pub limits: Option<&'static str>,
+    /// What `show-mount` prints while the setting is not set. `None` omits the row.
+    pub shown_when_unset: Option<&'static str>,
+    /// How `show-mount` prints the value, for which `{}` stands.
+    pub template: &'static str,
+    /// A second name for the option.
+    pub alias: Option<&'static str>,
+    /// Whether this member of a section must be given.
+    pub is_required: bool,
+}
+
+impl Setting {
+    pub(crate) const fn new(name: &'static str, kind: Kind, help: &'static str) -> Self {
+        Self {
+            name,
+            field: name,
+            kind,
+            help,
+            default: None,
+            limits: None,
+            shown_when_unset: None,
+            template: "{}",
+            alias: None,
+            is_required: false,
+        }
+    }
+
+    pub(crate) const fn field(self, field: &'static str) -> Self {
+        Self { field, ..self }
+    }
+
+    pub(crate) const fn default(self, text: &'static str) -> Self {
+        Self { default: Some(text), ..self }
+    }
+
+    pub(crate) const fn limits(self, text: &'static str) -> Self {
+        Self { limits: Some(text), ..self }
+    }
+
+    pub(crate) const fn shown_when_unset(self, text: &'static str) -> Self {
+        Self { shown_when_unset: Some(text), ..self }
+    }
+
+    pub(crate) const fn template(self, template: &'static str) -> Self {
+        Self { template, ..self }
+    }
+
+    pub(crate) const fn alias(self, alias: &'static str) -> Self {
+        Self { alias: Some(alias), ..self }
+    }
+
+    pub(crate) const fn required(self) -> Self {
+        Self { is_required: true, ..self }
+    }
+
+    /// The members of a group or section. Other settings have none.
+    #[must_use]
+    pub fn members(&self) -> &'static [Self] {
+        match self.kind {
+            Kind::Group(members) | Kind::Section(members) => members,
+            _ => &[],
+        }
+    }
+
+    /// This setting's value in a JSON object of settings, or `None` if it is not set.
+    #[must_use]
+    pub fn value_in<'a>(&self, object: &'a Value) -> Option<&'a Value> {
+        object.get(self.field).filter(|value| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty))
+    }
+}

@@ -1,0 +1,126 @@
+//! Conversion between the API's `MountSettings` and the stored `Mount`.
+
+use std::{fmt::Display, str::FromStr};
+
+use autoradio_machine::Mount;
+use autoradio_proto::admin::MountSettings;
+
+use crate::{ALL, Kind, table};
+
+/// Turns entries of the form `field: Setting` into the table and into the functions that visit each field.
+macro_rules! mount_settings {
+    ($($field:ident: $setting:expr,)*) => {
+        /// Every mount setting.
+        pub const ALL: &[Setting] = &[$($setting.field(stringify!($field))),*];
+
+        pub(crate) fn read(mount: &Mount) -> MountSettings {
+            // Neither struct ends in `..`, so a field without an entry is a compile error. The fields that are named
+            // here are not settings.
+            let Mount { $($field,)* username: _, password_hash: _, takeover: _, djs: _, kicked_epoch: _, logins_from: _ } =
+                mount;
+            MountSettings { $($field: $field.to_wire()),* }
+        }
+
+        pub(crate) fn update(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
+            $(mount.$field.update(settings.$field)?;)*
+            Ok(())
+        }
+
+        pub(crate) fn reset(mount: &mut Mount, field: &str) {
+            $(if field == stringify!($field) {
+                mount.$field = Default::default();
+            })*
+        }
+    };
+}
+pub(crate) use mount_settings;
+
+/// A field of `Mount` whose counterpart in `MountSettings` has the type `Wire`.
+pub(crate) trait Stored<Wire> {
+    /// The value for a response, with secrets redacted.
+    fn to_wire(&self) -> Wire;
+
+    /// Takes the value from a request. If the request has none, the field stays unchanged.
+    fn update(&mut self, wire: Wire) -> Result<(), String>;
+}
+
+impl<T: Clone> Stored<Option<T>> for Option<T> {
+    fn to_wire(&self) -> Self {
+        self.clone()
+    }
+
+    fn update(&mut self, wire: Self) -> Result<(), String> {
+        *self = wire.or(self.take());
+        Ok(())
+    }
+}
+
+impl Stored<Option<bool>> for bool {
+    fn to_wire(&self) -> Option<bool> {
+        self.then_some(true)
+    }
+
+    fn update(&mut self, wire: Option<bool>) -> Result<(), String> {
+        *self = wire.unwrap_or(*self);
+        Ok(())
+    }
+}
+
+impl<T: Display + FromStr<Err: Display>> Stored<Vec<String>> for Vec<T> {
+    fn to_wire(&self) -> Vec<String> {
+        self.iter().map(ToString::to_string).collect()
+    }
+
+    fn update(&mut self, wire: Vec<String>) -> Result<(), String> {
+        if !wire.is_empty() {
+            let items = wire.iter().map(|item| item.parse::<T>().map_err(|error| error.to_string()));
+            *self = items.collect::<Result<_, _>>()?;
+        }
+        Ok(())
+    }
+}
+
+/// The settings of a stored mount, with secrets redacted.
+#[must_use]
+pub fn to_wire(mount: &Mount) -> MountSettings {
+    // Unlike other switches, `public` is present in responses even when it is false.
+    MountSettings { public: Some(mount.public), ..table::read(mount) }
+}
+
+/// Stores the settings that are present in `settings`, and leaves the others unchanged.
+///
+/// # Errors
+/// A value is invalid. The mount is then unchanged.
+pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
+    let mut changed = mount.clone();
+    table::update(&mut changed, settings)?;
+    changed.check_programme()?;
+    *mount = changed;
+    Ok(())
+}
+
+/// The names that [`clear`] accepts.
+pub fn clearable() -> impl Iterator<Item = &'static str> {
+    ALL.iter().filter(|setting| !matches!(setting.kind, Kind::Section(_))).map(|setting| setting.name)
+}
+
+/// Resets a setting to its default. Its name may be spelled with `_` in place of `-`.
+///
+/// # Errors
+/// No such setting can be cleared.
+pub fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
+    let canonical = match name {
+        // The API also accepts these two by their field names.
+        "burst_ms" => "burst".into(),
+        "hold_ms" => "hold".into(),
+        _ => name.replace('_', "-"),
+    };
+    match ALL.iter().find(|setting| setting.name == canonical && !matches!(setting.kind, Kind::Section(_))) {
+        Some(setting) => table::reset(mount, setting.field),
+        None => {
+            let names = clearable().collect::<Vec<_>>().join(", ");
+            return Err(format!("unknown setting {name:?}; valid settings are {names}"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,179 @@
+//! The table of mount settings, in the order in which they are displayed.
+//!
+//! A new setting needs a field in `MountSettings` (`admin.proto`), a field of the same name in `Mount`, and an entry
+//! here. The code does not compile while one of the three is missing.
+
+use autoradio_machine::{Mount, MountName, Relay, Transcode};
+use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
+use autoradio_text::redact;
+use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
+
+use crate::{
+    Kind::{Choice, Count, Duration, Flag, Group, Integer, List, Number, OptionalBool, Section, Switch, Text},
+    Setting,
+    stored::{Stored, mount_settings},
+};
+
+const TEXT_LIMITS: &str = "1024 bytes, no control characters";
+
+mount_settings! {
+    burst_ms: Setting::new("burst", Duration(Mount::BURST_MS), "How much audio a new listener receives at once")
+        .default("5s, or 8s for Ogg and WebM")
+        .shown_when_unset("default"),
+    hold_ms: Setting::new("hold", Duration(Mount::HOLD_MS), "How long listeners stay connected without a source")
+        .default("the cluster's hold")
+        .shown_when_unset("default"),
+    max_listeners: Setting::new("max-listeners", Count(1..=u32::MAX), "Maximum number of listeners in the cluster")
+        .default("no limit")
+        .shown_when_unset("no limit"),
+    public: Setting::new("public", Switch, "Allow stream directories to list the mount").shown_when_unset("no"),
+    title: Setting::new("title", Text("TEXT"), "Name of the stream").limits(TEXT_LIMITS),
+    description: Setting::new("description", Text("TEXT"), "Description of the stream").limits(TEXT_LIMITS),
+    genre: Setting::new("genre", Text("TEXT"), "Genre of the stream").limits(TEXT_LIMITS),
+    url: Setting::new("url", Text("URL"), "Website of the stream").limits(TEXT_LIMITS),
+    charset: Setting::new(
+        "charset",
+        Text("NAME"),
+        "Charset of song titles that are not UTF-8 and declare no charset, such as windows-1251",
+    )
+    .default("guessed")
+    .limits("a charset that browsers support"),
+    source_timeout_ms: Setting::new(
+        "source-timeout",
+        Duration(Mount::SOURCE_TIMEOUT_MS),
+        "How long a connected source may send nothing before it is disconnected",
+    )
+    .default("2m"),
+    chain: Setting::new(
+        "chain",
+        OptionalBool,
+        "Send Ogg as a chained stream with song titles (true) or as one continuous stream (false)",
+    )
+    .default("chained, except to browsers"),
+    sid: Setting::new("sid", Number(1..=u32::MAX), "Stream id in SHOUTcast URLs. The mount with id 1 also plays at /;")
+        .limits("unique in the cluster"),
+    fallback: Setting::new(
+        "fallback",
+        List("MOUNT|file:NAME|silence", Mount::FALLBACKS_MAX),
+        "What plays while the mount has no source, in order of preference: a mount of the same format, a file \
+         uploaded with put-file, or silence",
+    ),
+    fallback_after_ms: Setting::new(
+        "fallback-after",
+        Duration(Mount::FALLBACK_AFTER_MS),
+        "How long the mount must be without a source before the fallback starts",
+    )
+    .default("2s"),
+    silence_after_ms: Setting::new(
+        "silence-after",
+        Duration(Mount::SILENCE_AFTER_MS),
+        "Report a source whose audio is silent or frozen for this long, and play the fallback until it recovers. \
+         Needs ffmpeg",
+    ),
+    hls_aac: Setting::new(
+        "hls-aac",
+        Switch,
+        "Transcode HLS to AAC, which every browser plays. Needs liquidsoap, and creates the mount PATH.aac",
+    ),
+    variants: Setting::new(
+        "variants",
+        List("MOUNT", Mount::VARIANTS_MAX),
+        "Mounts with the same programme at other bit rates, listed in PATH.hls/variants.m3u8",
+    ),
+    relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
+    transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
+}
+
+const RELAY: &[Setting] = &[
+    Setting::new(
+        "relay",
+        List("URL", Relay::URLS_MAX),
+        "Pull the stream from these URLs, in order of preference, instead of waiting for an encoder",
+    )
+    .field("urls")
+    .limits("http or https, 1024 bytes each"),
+    Setting::new("relay-on-demand", Flag, "Pull the stream only while the mount has listeners")
+        .field("on_demand")
+        .template("on demand"),
+    Setting::new("allow-private", Flag, "Allow the relay to connect to private addresses and to nodes of this cluster")
+        .field("allow_private")
+        .template("private addresses allowed"),
+];
+
+impl Stored<Option<RelaySettings>> for Option<Relay> {
+    fn to_wire(&self) -> Option<RelaySettings> {
+        let Relay { urls, on_demand, allow_private } = self.as_ref()?;
+        let urls = urls.iter().map(|url| redact::url(url)).collect();
+        Some(RelaySettings { urls, on_demand: *on_demand, allow_private: *allow_private })
+    }
+
+    fn update(&mut self, wire: Option<RelaySettings>) -> Result<(), String> {
+        if let Some(RelaySettings { urls, on_demand, allow_private }) = wire {
+            *self = Some(Relay { urls, on_demand, allow_private });
+        }
+        Ok(())
+    }
+}
+
+const TRANSCODE: &[Setting] = &[
+    Setting::new("source", Text("MOUNT"), "Mount to transcode").required().template("from {}"),
+    Setting::new("codec", Choice(&["mp3", "vorbis", "opus", "flac", "aac"]), "Codec to encode to")
+        .required()
+        .alias("format")
+        .template("to {}"),
+    Setting::new("bitrate", Number(Transcode::KBIT_PER_S), "Bit rate in kbit/s")
+        .field("bitrate_kbit_per_s")
+        .default("the encoder's default")
+        .limits("MP3 up to 320; Vorbis 45 to 500 (mono 32 to 240) at 44100 Hz or more; not for FLAC")
+        .template("{} kbit/s"),
+    Setting::new("samplerate", Number(8_000..=96_000), "Sample rate in Hz")
+        .field("samplerate_hz")
+        .default("44100, or 48000 for Opus")
+        .limits("a standard rate of the codec")
+        .template("{} Hz"),
+    Setting::new("channels", Number(1..=2), "Number of channels, 1 or 2").default("2").template("{} channels"),
+    Setting::new(
+        "quality",
+        Integer,
+        "Quality instead of a bit rate: mp3 0 (best) to 9, vorbis -1 to 10 (best), flac 0 to 8 (smallest)",
+    )
+    .limits("not for Opus and AAC")
+    .template("quality {}"),
+    Setting::new("stereo-mode", Choice(&["stereo", "joint_stereo"]), "How MP3 encodes two channels")
+        .field("stereo_mode")
+        .limits("only for MP3"),
+];
+
+impl Stored<Option<TranscodeSettings>> for Option<Transcode> {
+    fn to_wire(&self) -> Option<TranscodeSettings> {
+        let stored = self.as_ref()?;
+        Some(TranscodeSettings {
+            source: stored.source.to_string(),
+            codec: stored.codec.name().to_owned(),
+            bitrate_kbit_per_s: stored.bitrate_kbit_per_s,
+            samplerate_hz: stored.samplerate_hz,
+            channels: stored.channels.map(Into::into),
+            quality: stored.quality.map(Into::into),
+            stereo_mode: stored.stereo_mode.map(|mode| mode.name().to_owned()),
+        })
+    }
+
+    fn update(&mut self, wire: Option<TranscodeSettings>) -> Result<(), String> {
+        let Some(wire) = wire else { return Ok(()) };
+        *self = Some(Transcode {
+            source: MountName::parse(&wire.source)?,
+            codec: parse_choice(&wire.codec)?,
+            bitrate_kbit_per_s: wire.bitrate_kbit_per_s,
+            samplerate_hz: wire.samplerate_hz,
+            channels: wire.channels.map(u8::try_from).transpose().map_err(|_| "channels must be 1 or 2")?,
+            quality: wire.quality.map(i8::try_from).transpose().map_err(|_| "the quality is out of range")?,
+            stereo_mode: wire.stereo_mode.as_deref().map(parse_choice).transpose()?,
+        });
+        Ok(())
+    }
+}
+
+/// Parses an enum variant from its stored name.
+fn parse_choice<T: DeserializeOwned>(name: &str) -> Result<T, String> {
+    T::deserialize(name.into_deserializer()).map_err(|error: Error| error.to_string())
+}

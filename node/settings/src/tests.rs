@@ -1,0 +1,126 @@
+//! Checks the parts of the table that the compiler cannot check.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::Mount;
+use autoradio_proto::admin::MountSettings;
+use serde_json::{Value, json};
+
+use super::*;
+
+fn new_mount() -> Mount {
+    Mount { username: "source".into(), password_hash: "$argon2id$x".into(), ..Mount::default() }
+}
+
+/// Settings in which only `setting` is set. This panics if the value does not fit the field's type.
+fn only(setting: &Setting, value: Value) -> MountSettings {
+    serde_json::from_value(json!({ setting.field: value })).expect(setting.name)
+}
+
+/// A valid value.
+fn example(setting: &Setting) -> Value {
+    let text = |placeholder: &str| match placeholder {
+        "URL" => "http://radio.example/a",
+        _ if placeholder.starts_with("MOUNT") => "/other",
+        _ => "text",
+    };
+    match &setting.kind {
+        Kind::Duration(range) | Kind::Count(range) | Kind::Number(range) => json!(range.start()),
+        Kind::Integer => json!(1),
+        Kind::Switch | Kind::OptionalBool | Kind::Flag => json!(true),
+        Kind::Text(placeholder) => json!(text(placeholder)),
+        Kind::Choice(choices) => json!(choices[0]),
+        Kind::List(placeholder, _) => json!([text(placeholder)]),
+        Kind::Group(members) | Kind::Section(members) => {
+            // MP3 takes a quality or a bit rate, not both.
+            members.iter().filter(|it| it.name != "quality").map(|it| (it.field, example(it))).collect()
+        }
+    }
+}
+
+#[test]
+fn every_setting_is_stored_read_back_and_cleared() {
+    for setting in ALL {
+        let (mut mount, settings) = (new_mount(), only(setting, example(setting)));
+        apply(&mut mount, settings.clone()).expect(setting.name);
+        apply(&mut mount, MountSettings::default()).expect(setting.name);
+        let public = settings.public.or(Some(false));
+        assert_eq!(to_wire(&mount), MountSettings { public, ..settings }, "{}", setting.name);
+        assert_eq!(Mount::from_json(&mount.to_json()).as_ref(), Ok(&mount));
+        let cleared = clear(&mut mount, setting.name);
+        assert_eq!(cleared.is_ok(), clearable().any(|name| name == setting.name));
+        assert_eq!(mount == new_mount(), cleared.is_ok(), "{}", setting.name);
+    }
+}
+
+#[test]
+fn mounts_stored_without_any_setting_are_readable() {
+    let stored = br#"{"username":"source","password_hash":"$argon2id$x"}"#;
+    assert_eq!(Mount::from_json(stored), Ok(new_mount()), "a new field needs #[serde(default)]");
+}
+
+#[test]
+fn groups_list_every_field_of_their_message() {
+    for group in ALL.iter().filter(|setting| !setting.members().is_empty()) {
+        let json = Json::from(&only(group, json!({})));
+        let fields: BTreeSet<_> = json.object()[group.field].as_object().unwrap().keys().map(String::as_str).collect();
+        assert_eq!(fields, group.members().iter().map(|member| member.field).collect(), "{}", group.name);
+    }
+}
+
+/// `radioctl apply` derives the names in its list of differences from the stored fields in this way.
+#[test]
+fn names_follow_from_field_names() {
+    for setting in ALL {
+        assert_eq!(setting.name, setting.field.trim_end_matches("_ms").replace('_', "-"));
+        assert_eq!(setting.field.ends_with("_ms"), matches!(setting.kind, Kind::Duration(_)), "{}", setting.name);
+    }
+}
+
+#[test]
+fn documented_limits_are_enforced() {
+    for setting in ALL {
+        let is_accepted = |value| {
+            let mut mount = new_mount();
+            apply(&mut mount, only(setting, value)).and_then(|()| mount.check()).is_ok()
+        };
+        let (inside, outside): (Vec<Value>, Vec<Value>) = match &setting.kind {
+            Kind::Duration(range) | Kind::Count(range) | Kind::Number(range) => {
+                let beyond = [range.start().checked_sub(1), range.end().checked_add(1)];
+                (
+                    vec![json!(range.start()), json!(range.end())],
+                    beyond.into_iter().flatten().map(Value::from).collect(),
+                )
+            }
+            Kind::List(_, max) => {
+                let list = |length| Value::from(vec![example(setting)[0].clone(); length]);
+                (vec![list(*max)], vec![list(max + 1)])
+            }
+            _ => continue,
+        };
+        assert!(inside.into_iter().all(is_accepted), "{} rejects a value within its limits", setting.name);
+        assert!(!outside.into_iter().any(is_accepted), "Mount::check does not enforce the limits of {}", setting.name);
+    }
+}
+
+#[test]
+fn clear_accepts_every_spelling_of_the_api() {
+    for name in ["burst_ms", "hold_ms", "max_listeners", "source_timeout", "hls_aac", "fallback_after", "silence_after"]
+    {
+        assert_eq!(clear(&mut new_mount(), name), Ok(()));
+    }
+    for name in ["transcode", "source_timeout_ms", "allow-private", "password", ""] {
+        assert!(clear(&mut new_mount(), name).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn groups_are_serialized_in_table_order_and_without_secrets() {
+    let (mut mount, relay) = (new_mount(), json!({"relay": {"urls": ["http://u:secret@a.test/"]}}));
+    apply(&mut mount, serde_json::from_value(relay).unwrap()).unwrap();
+    let text = serde_json::to_string(&Json::from(&to_wire(&mount))).unwrap();
+    assert!(
+        text.contains(r#""relay":{"urls":["http://…@a.test/"],"on_demand":false,"allow_private":false}"#),
+        "{text}"
+    );
+}
