@@ -8,7 +8,7 @@ use autoradio_events::Reporter;
 use autoradio_placement::bandwidth::Limit;
 use autoradio_runtime::{connection_limits::Fair, supervisor::Lasting};
 use autoradio_sources::FallbackFiller;
-use autoradio_stream::{Fabric, logs::OnAir, origin::Claims};
+use autoradio_stream::{Fabric, ingest::Ingest, logs::OnAir, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -115,9 +115,11 @@ fn http_context(
 ) -> autoradio_http::Context {
     let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
     let (replication, filler) = (Fabric::new(stream.clone()), FallbackFiller(sources.clone()));
+    let claims = Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler));
     autoradio_http::Context {
         config: Arc::new(config.http()),
-        claims: Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler)),
+        ingest: Ingest::start(claims.clone()),
+        claims,
         certificate: https.certificate.clone(),
         https_ports: autoradio_http::HttpsPorts::default(),
         handover: Arc::default(),

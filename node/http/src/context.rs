@@ -8,7 +8,7 @@ use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
 use autoradio_runtime::{connection_limits::Fair, open_files::Places, supervisor::Lasting};
 use autoradio_sources::Transcoders;
-use autoradio_stream::{logs::OnAir, origin::Claims};
+use autoradio_stream::{ingest::Ingest, logs::OnAir, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{Bandwidth, HlsListeners, HttpsPorts, Metrics, handover::Handover};
@@ -41,6 +41,8 @@ pub struct Context {
     pub config: Arc<Config>,
     /// Claims mounts for sources on this node.
     pub claims: Claims,
+    /// Authenticates sources and puts them on air.
+    pub ingest: Ingest,
     /// The replicated state, and the handle that changes it.
     pub raft: RaftHandle,
     /// The current view of the cluster.

@@ -1,15 +1,18 @@
 //! The audio path inside the cluster: mount logs, the origin that writes one, its playout clock, and replication.
 //!
 //! The HTTP server, the node's own sources and the local Icecast all meet in this crate's logs. Start with
-//! [`logs::LiveMount`], then [`origin::Claims`] and [`origin::Pump`].
+//! [`logs::LiveMount`], which holds a mount's audio, and [`ingest::Ingest`], through which every source protocol
+//! publishes. [`origin::Claims`] and [`origin::Pump`] do the work behind it.
 
 mod audio_connections;
 mod chunk_clock;
 mod context;
+pub mod ingest;
 mod isolation_monitor;
 pub mod logs;
 mod metrics;
 pub mod mount_index;
+mod mount_lookup;
 pub mod origin;
 pub mod problems;
 mod replication;

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 use autoradio_runtime::connection_limits::Seldom;
 use tonic::Status;
 
-pub(crate) use self::checks::Busy;
+pub use self::checks::Busy;
 use self::phc_format::Form;
 
 /// Letters and digits that are hard to confuse when read aloud or copied from a screen.

@@ -17,14 +17,11 @@ use autoradio_icy::{
 use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_placement::ClusterView;
 use autoradio_runtime::connection_limits::{Guest, Seldom};
-use autoradio_stream::origin::Claims;
 use bytes::{Buf, BytesMut};
 use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::{
-    FrontError,
-    auth::{Auth, Sender},
-    date, icecast_login, listener, metadata, numbered_stream, pages, short_responses, source,
+    FrontError, date, icecast_login, listener, metadata, numbered_stream, pages, short_responses, source,
     transport::Transport,
 };
 use crate::{
@@ -39,9 +36,6 @@ use crate::{
 const HEAD_LIMIT: Duration = Duration::from_secs(15);
 /// The initial buffer size. Most heads are shorter.
 const HEAD_BYTES: usize = 1024;
-/// How long to wait for replication when a mount or source is unknown here. It may have just been created through
-/// another node.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);
 
 /// The state that all connections share. Cheap to clone.
 #[derive(Clone)]
@@ -51,30 +45,25 @@ pub(crate) struct Front {
 
 struct Inner {
     context: Context,
-    auth: Auth,
     pages: axum::Router,
     health: pages::Health,
     fanout: listener::Fanout,
     reconnects: Mutex<listener::Reconnects>,
     full: Seldom,
-    titles: metadata::Pending,
     redirects: Redirects,
     sent_away: Mutex<SentAway>,
 }
 
 impl Front {
     pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
-        let auth = Auth::start(context);
         Self {
             inner: Arc::new(Inner {
                 context: context.clone(),
-                auth,
                 pages,
                 health: pages::Health::default(),
                 fanout: listener::Fanout::default(),
                 reconnects: Mutex::default(),
                 full: Seldom::default(),
-                titles: metadata::Pending::default(),
                 redirects,
                 sent_away: Mutex::default(),
             }),
@@ -85,22 +74,12 @@ impl Front {
         &self.inner.context
     }
 
-    /// Claims mounts, which makes this node their origin.
-    pub(crate) fn claims(&self) -> &Claims {
-        &self.inner.context.claims
-    }
-
     pub(crate) fn pages(&self) -> &axum::Router {
         &self.inner.pages
     }
 
     pub(crate) fn health(&self) -> &pages::Health {
         &self.inner.health
-    }
-
-    /// Title updates that are waiting for their source.
-    pub(crate) fn titles(&self) -> &metadata::Pending {
-        &self.inner.titles
     }
 
     /// The state for redirects to Icecast, used when proxying is off.
@@ -135,44 +114,12 @@ impl Front {
 
     /// A mount's settings, or `None` if the mount does not exist.
     pub(crate) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
-        let known = || self.context().raft.with_catalog(|catalog| catalog.mounts.get(name).cloned());
-        if let Some(mount) = known() {
-            return Some(mount);
-        }
-        self.catch_up().await;
-        known()
+        self.context().claims.context().find_mount(name).await
     }
 
     /// Waits until this node has applied every committed write. Without a majority, the local state has to do.
     pub(crate) async fn catch_up(&self) {
-        let ctx = self.context();
-        if !ctx.on_air.isolation().is_isolated() {
-            let _caught_up = timeout(ctx.peers.consensus_timeout(CATCH_UP_LIMIT), ctx.raft.barrier()).await;
-        }
-    }
-
-    /// Authenticates a source of the mount by the request's credentials.
-    pub(crate) async fn authorized(
-        &self,
-        name: &MountName,
-        mount: &Mount,
-        request: &Request,
-    ) -> Result<Sender, Refuse> {
-        let (user, password) = request.head.basic_auth().ok_or(Refuse::Unauthorized)?;
-        let sender = self.inner.auth.check(name, mount, (&user, &password), request.from.ip()).await?;
-        sender.ok_or(Refuse::Unauthorized)
-    }
-
-    /// Checks the mount's password.
-    pub(crate) async fn password_right(
-        &self,
-        name: &MountName,
-        mount: &Mount,
-        password: &str,
-        from: SocketAddr,
-    ) -> Result<(), Refuse> {
-        let right = self.inner.auth.check_password(name, mount, password, from.ip()).await?;
-        right.then_some(()).ok_or(Refuse::Unauthorized)
+        self.context().claims.context().catch_up().await;
     }
 }
 

@@ -1,5 +1,8 @@
-//! Sources at the local Icecast. It asks here who may send (its URL authentication); who may is then heard there, and served as if he
-//! had come to the front. When that ends, for whatever reason, Icecast is told to cut him off.
+//! Sources that connect to the local Icecast.
+//!
+//! Icecast sends each login here (its URL authentication). If the login is valid, the node reads the stream from
+//! Icecast as a listener and treats it like a direct source. When that source ends for any reason, the node makes
+//! Icecast disconnect the encoder.
 
 use std::{
     io,
@@ -16,14 +19,14 @@ use autoradio_icy::{
     response_heads::Refuse,
 };
 use autoradio_machine::MountName;
-use autoradio_placement::takeover::{HolderAnswer, SOURCE_STALLED_MS};
+use autoradio_placement::takeover::SOURCE_STALLED_MS;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, sleep, timeout},
 };
 
 use super::{
-    FrontError,
+    FrontError, auth,
     connection::{Front, Request},
     liveness,
     socket::Socket,
@@ -31,19 +34,19 @@ use super::{
     transport::Transport,
 };
 
-/// The longest form: Icecast's own bound for a request, three times for its escapes.
+/// The longest form: Icecast's own request limit, tripled for percent-encoding.
 const FORM_BYTES_MAX: u64 = 3 * 4_096;
-/// How long form and answer may take; it is on this machine.
+/// How long reading the form or writing the response may take. Icecast runs on this machine.
 const IO_LIMIT: Duration = Duration::from_secs(5);
-/// How long the encoder before may take to turn out dead and to go, and how often that is looked at.
+/// How long to wait for the previous encoder to be found stalled and to disconnect.
 const INLET_LIMIT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 3_000);
 const INLET_EVERY: Duration = Duration::from_millis(50);
-/// Icecast hands on an encoder's last bytes up to so much later.
+/// Icecast forwards an encoder's last bytes with at most this delay.
 const TRAILING: Duration = Duration::from_millis(500);
-/// What Icecast says in the place of a source that said nothing.
+/// Icecast's placeholders for stream details that the encoder did not send.
 const UNSAID: [&str; 4] = ["no name", "Unspecified name", "Unspecified description", "various"];
 
-/// Answers Icecast's question, and serves the source that it was about.
+/// Responds to Icecast's authentication request, then serves the source that logged in.
 pub(crate) async fn serve(front: Front, mut request: Request) -> Result<(), FrontError> {
     let (user, password) = request.head.basic_auth().unwrap_or_default();
     let Some(inlets) = front.redirects().inlets.clone().filter(|inlets| inlets.is_icecast(&user, &password)) else {
@@ -53,7 +56,7 @@ pub(crate) async fn serve(front: Front, mut request: Request) -> Result<(), Fron
     let mut body = request.rest.chain(&mut request.stream).take(length);
     timeout(IO_LIMIT, body.read_to_end(&mut form)).await.map_err(io::Error::from)??;
     let Some(login) = Login::parse(&request.head, &form) else {
-        return request.refuse(&Refuse::Other(400, "this is no question of Icecast's about a source".into())).await;
+        return request.refuse(&Refuse::Other(400, "not an Icecast source authentication request".into())).await;
     };
     if inlets.is_feed(&login.password) {
         return request.answer(Verdict::Granted.answer().as_bytes()).await;
@@ -79,19 +82,19 @@ pub(crate) async fn serve(front: Front, mut request: Request) -> Result<(), Fron
     };
     let served = served.await;
     if let Some(Err(error)) = front.context().stop.run_until_cancelled(inlet.clear()).await {
-        tracing::warn!(%mount, %error, "the local Icecast could not be told to cut a source off; nobody hears it");
+        tracing::warn!(%mount, %error, "cannot make the local Icecast disconnect a source; the source is off the air");
     }
     served
 }
 
-/// What the encoder would have said to the front.
+/// The headers that the encoder would have sent to this node directly.
 fn headers(login: &Login) -> Vec<(String, String)> {
     let basic = basic_authorization(&login.user, &login.password);
     let agent = login.agent.clone().unwrap_or_else(|| "an encoder at Icecast".into());
     vec![("authorization".into(), basic), ("user-agent".into(), agent)]
 }
 
-/// Adds what it said of its stream.
+/// Adds the stream details that Icecast reports to the request's headers.
 fn describe(head: &mut RequestHead, answered: &Answered) {
     let said = answered.head.ice().into_iter().filter(|(_, text)| !UNSAID.contains(&text.as_str()));
     head.headers.extend(said.map(|(name, text)| (format!("ice-{name}"), text)));
@@ -99,12 +102,13 @@ fn describe(head: &mut RequestHead, answered: &Answered) {
     head.headers.extend(answered.head.metaint_bytes().map(|bytes| ("icy-metaint".into(), bytes.to_string())));
 }
 
-/// The way in for a source; `None` for a title that may be set. The claim decides in the end: this is so that an encoder which has no
-/// chance is told so, and not let in first.
+/// Checks a login, and returns the inlet for a source or `None` for a permitted title update. `Ingest::publish` makes
+/// the final decision later. These checks let Icecast reject a hopeless encoder at once, instead of accepting it and
+/// then disconnecting it.
 async fn admit(front: &Front, inlets: &Inlets, request: &Request, login: &Login) -> Result<Option<Inlet>, Refuse> {
-    let (ctx, mount) = (front.context(), &login.mount);
-    let settings = front.mount(mount).await.ok_or(Refuse::UnknownMount)?;
-    let sender = front.authorized(mount, &settings, request).await?;
+    let (ingest, mount, from) = (&front.context().ingest, &login.mount, login.from);
+    let credentials = auth::basic_credentials(&request.head);
+    let identity = ingest.authenticate(mount, &credentials, from).await.map_err(auth::rejection)?;
     let present = inlets.holder(mount);
     if login.is_title.unwrap_or(present.is_some()) {
         return if present.is_some_and(|holder| holder.user != login.user) {
@@ -113,27 +117,17 @@ async fn admit(front: &Front, inlets: &Inlets, request: &Request, login: &Login)
             Ok(None)
         };
     }
-    let catalog = ctx.raft.catalog();
-    let live = ctx.on_air.open(mount, &catalog);
-    // Who is at the same address may be this encoder, back after its line broke.
-    let rival = catalog.origins.get(mount).map(|claim| &claim.origin);
-    if let Some(rival) =
-        rival.filter(|rival| rival.priority == sender.priority && rival.source != login.from.to_string())
-        && rival.node != ctx.raft.node_id()
-        && let HolderAnswer::Answered { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
-            front.claims().elsewhere().ask_holder(rival.node, &live).await
-    {
-        return Err(Refuse::MountInUse);
-    }
+    ingest.check_remote_holder(mount, &identity, from).await.map_err(auth::rejection)?;
     let inlet =
         timeout(INLET_LIMIT, free_inlet(inlets, mount, &login.user)).await.ok().flatten().ok_or(Refuse::MountInUse)?;
-    // One that could not be cut off in its time must not be heard under this one's name.
-    inlet.clear().await.map_err(|error| Refuse::Busy(format!("Icecast does not answer: {error}")))?;
+    // An earlier encoder that could not be disconnected must not go on air under this login.
+    inlet.clear().await.map_err(|error| Refuse::Busy(format!("the local Icecast does not respond: {error}")))?;
     Ok(Some(inlet))
 }
 
-/// Waits until the encoder before has gone; one that has stalled is cut off. `None` as soon as that one turns out to live: 2.4 asks one
-/// question at a time, and the daemon's own listening waits behind this one.
+/// Waits for the previous encoder to leave, and disconnects it if it has stalled. Returns `None` as soon as that
+/// encoder proves to be alive, because Icecast 2.4 sends one authentication request at a time and the node's own
+/// listener request waits behind this one.
 async fn free_inlet(inlets: &Inlets, mount: &MountName, user: &str) -> Option<Inlet> {
     let came = Instant::now();
     loop {
@@ -150,3 +144,5 @@ async fn free_inlet(inlets: &Inlets, mount: &MountName, user: &str) -> Option<In
         sleep(INLET_EVERY).await;
     }
 }
+
+//~ IO_LIMIT>IO_TIMEOUT INLET_LIMIT>INLET_TIMEOUT INLET_EVERY>INLET_POLL_INTERVAL TRAILING>FORWARDING_DELAY UNSAID>PLACEHOLDERS said>details came>started _works>_in_flight _or_has_ended>_already_closed

@@ -18,7 +18,6 @@ pub(crate) mod liveness;
 pub(crate) mod metadata;
 pub(crate) mod numbered_stream;
 pub(crate) mod pages;
-pub(crate) mod password_rehash;
 pub(crate) mod player;
 pub(crate) mod playlist;
 pub(crate) mod port;

@@ -15,7 +15,7 @@ use crate::context::Context;
 /// How long writing the response may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs until liquidsoap exits. It is a child of this process, and is killed when its job ends.
+/// Discards the stream until liquidsoap exits. Liquidsoap is a child of this process, and is killed when its job ends.
 pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), FrontError> {
     if !request.guest.stay() {
         return Ok(());

@@ -1,38 +1,45 @@
-//! A source that numbers its frames (`radioctl send`): while they are pumped, it is told how far they have come.
+//! The `radioctl send` protocol after its handshake: the node plays numbered frames and reports the sender's progress.
 
 use std::{io, time::Duration};
 
 use autoradio_icy::{
     forwarded::Client,
-    sender_messages::{REPORT_EVERY_MS, Report},
+    sender_messages::{REPORT_EVERY_MS, Report, SenderOptions},
 };
 use autoradio_machine::MountName;
 use autoradio_placement::senders::{addresses, should_be_left};
-use autoradio_stream::origin::{Body, Ended, Pump, release};
-use autoradio_text::Title;
+use autoradio_stream::{
+    ingest::Publication,
+    origin::{Body, Ended, release},
+};
 use autoradio_watched::Watched;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt},
-    sync::{mpsc, watch},
+    sync::watch,
     time::{MissedTickBehavior, interval},
 };
 
 use super::{FrontError, connection, transport::Transport};
 use crate::context::Context;
 
-/// One in this many reports names the nodes, if their order has changed. Two seconds are longer than load reports lag.
+/// One in this many reports lists the nodes, if their order has changed. Load reports lag by less than these two
+/// seconds.
 const NODES_EVERY: u64 = 2_000 / REPORT_EVERY_MS;
 
-/// Pumps until the connection ends. It is not handed to the next process: the sender comes back by itself.
+/// Plays the sender's frames until its connection ends. The connection is never handed over, because the sender
+/// reconnects.
 pub(crate) async fn run(
     ctx: &Context,
     (mount, client): (MountName, Client),
     mut stream: Transport,
-    (mut pump, mut body): (Pump, Body),
-    (titles, reports): (mpsc::Receiver<Title>, watch::Receiver<Report>),
+    (publication, mut body): (Publication, Body),
+    options: SenderOptions,
 ) -> Result<(), FrontError> {
+    let (mut pump, titles) = publication.into_parts();
+    // The caller passes only senders, and a sender's pump always has reports.
+    let Some(reports) = pump.number(options.is_resumed) else { return Ok(()) };
     if pump.would_repeat() {
-        // Without a first report, every release of the sender tries the next node. That one takes this claim over.
+        // Without a first report, every release of the sender tries the next node, which takes this claim over.
         tracing::info!(%mount, from = %client.address, "sender refused: another node has more of its stream");
         return Ok(());
     }
@@ -41,7 +48,7 @@ pub(crate) async fn run(
     let ended = tokio::select! {
         biased;
         () = ctx.handover.frozen.cancelled() => Ended::Stopped,
-        // Each frame that came is to be in the log, also where nothing can be said to the sender any more.
+        // Poll the pump first, so that every received frame reaches the log even if reports can no longer be written.
         ended = pump.run(&mut read, &mut body, titles) => ended,
         error = report(ctx, (&mount, &client), &reports, write) => Ended::Broke(error.into()),
     };
@@ -57,18 +64,19 @@ pub(crate) async fn run(
             ended.to_string()
         }
         Ended::Deleted | Ended::Revoked => ended.to_string(),
-        _ if is_kicked => "an operator has cut it off".to_owned(),
-        // It is back in a moment, and nobody of a lower priority is to come between. If not, the claim is swept away.
+        _ if is_kicked => "an operator disconnected the source".to_owned(),
+        // Keep the claim, so that no lower priority gets in before the sender reconnects. If it does not, the sweep
+        // releases the claim.
         _ => return Ok(()),
     };
     if is_on_air {
         release(ctx.claims.context(), mount, epoch);
     }
-    // The line's end first, since a report may have been broken off.
+    // Start with a newline, because the previous report may have been written only in part.
     connection::answer(&mut stream, &[&b"\n"[..], &Report { refused, ..reports.value() }.line()].concat()).await
 }
 
-/// Reports until the connection breaks, which TCP sees to where nothing is taken.
+/// Sends reports until a write fails. If the sender stops reading, a TCP timeout causes that failure.
 async fn report(
     ctx: &Context,
     (mount, client): (&MountName, &Client),
@@ -86,7 +94,7 @@ async fn report(
             report.node = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();
             let newest = ctx.on_air.get(mount).and_then(|live| live.newest()).map(|at| (at.epoch, at.seq));
             let nodes = addresses(&view, client.is_secure, mount, std::mem::replace(&mut recent, newest));
-            // Behind a proxy the nodes' own addresses lead nowhere.
+            // A sender behind a proxy cannot reach the nodes' own addresses.
             if !client.is_proxied && nodes != named {
                 named.clone_from(&nodes);
                 report.nodes = nodes;
@@ -98,3 +106,5 @@ async fn report(
         }
     }
 }
+
+//~ NODES_EVERY>REPORTS_PER_NODE_LIST named>listed_nodes

@@ -2,14 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
 use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
 use autoradio_placement::fallback::{DEAD_AIR, has_audio_for};
 use autoradio_runtime::backoff::jittered;
 use autoradio_stream::{
     logs::{LiveMount, Seat, SourceHandle},
-    origin::{Claims, Standing, Urgency, Writer, claim, release, take_slot},
+    origin::{ClaimError, Claims, Standing, Urgency, Writer, claim, release, take_slot},
 };
 use autoradio_text::Title;
 use autoradio_watched::News;
@@ -123,7 +122,7 @@ async fn play(
         tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback);
         let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
         begin(ctx, live, &mut writer, &mut choice).await;
-        Ok::<_, Refuse>(writer)
+        Ok::<_, ClaimError>(writer)
     };
     let begun = tokio::select! {
         begun = begun => begun,
@@ -133,8 +132,8 @@ async fn play(
     };
     let mut writer = match begun {
         Ok(writer) => writer,
-        Err(refuse) => {
-            tracing::debug!(mount = %live.name(), "cannot claim the mount for its fallback: {}", refuse.text());
+        Err(error) => {
+            tracing::debug!(mount = %live.name(), "cannot claim the mount for its fallback: {error}");
             return Over::Source;
         }
     };

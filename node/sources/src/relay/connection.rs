@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::{Origin, RELAY_PRIORITY};
 use autoradio_media::{Container, playout::SourceKind};
 use autoradio_stream::{
     Context,
     logs::Seat,
-    origin::{Body, Ended, Login, Pump, Urgency, seize},
+    origin::{Body, ClaimError, Ended, Login, Pump, Urgency, seize},
 };
 use bytes::BytesMut;
 use tokio::time::{Instant, sleep};
@@ -52,9 +51,9 @@ impl Puller<'_> {
                     tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "relay connected");
                     Some((handle, held))
                 }
-                Err(Refuse::MountInUse) => return After::Over,
-                Err(refuse) => {
-                    tracing::debug!(mount = %self.name, "cannot claim the mount for its relay: {}", refuse.text());
+                Err(ClaimError::MountInUse) => return After::Over,
+                Err(error) => {
+                    tracing::debug!(mount = %self.name, "cannot claim the mount for its relay: {error}");
                     return After::Again;
                 }
             },

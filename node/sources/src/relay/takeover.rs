@@ -41,8 +41,8 @@ impl Puller<'_> {
         let origin = Origin { node: me, priority: RELAY_PRIORITY, ..Origin::clone(&present) };
         match claim(self.claims, &self.live, &origin, Urgency::Usual).await {
             Ok(held) => Some(Some(held.epoch)),
-            Err(refuse) => {
-                tracing::debug!(mount = %self.name, "cannot take over the relay: {}", refuse.text());
+            Err(error) => {
+                tracing::debug!(mount = %self.name, "cannot take over the relay: {error}");
                 None
             }
         }

@@ -3,7 +3,6 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
     fitness::is_prompt,
@@ -17,7 +16,7 @@ use autoradio_runtime::backoff::jittered;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    GapFiller,
+    ClaimError, GapFiller,
     epochs::Epochs,
     stored_claim::{StoreError, delete, store},
 };
@@ -105,7 +104,12 @@ impl Claims {
 ///
 /// # Errors
 /// Another source holds the mount, or the claim cannot be recorded.
-pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urgency: Urgency) -> Result<Held, Refuse> {
+pub async fn claim(
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    origin: &Origin,
+    urgency: Urgency,
+) -> Result<Held, ClaimError> {
     let (raft, mount) = (&claims.context().raft, live.name());
     for _ in 0..TRIES {
         if raft.has_majority() {
@@ -117,7 +121,7 @@ pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urge
         match decision(claims, live, present.as_ref(), (origin, urgency)).await {
             Decision::Free => {}
             Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
-            Decision::Busy => return Err(Refuse::MountInUse),
+            Decision::Busy => return Err(ClaimError::MountInUse),
             // The claim has changed while its holder was queried.
             Decision::AskAgain => continue,
         }
@@ -128,10 +132,10 @@ pub async fn claim(claims: &Claims, live: &Arc<LiveMount>, origin: &Origin, urge
         {
             Ok((epoch, lease)) => return Ok(Held { epoch, lease, former: holder.map(|holder| holder.node) }),
             Err(StoreError::Changed) => {}
-            Err(error) => return Err(Refuse::Busy(error.to_string())),
+            Err(error) => return Err(ClaimError::NotRecorded(error)),
         }
     }
-    Err(Refuse::MountInUse)
+    Err(ClaimError::MountInUse)
 }
 
 /// Records a claim that supersedes all claims up to the epoch `replaces`. Returns its epoch and its lease, if it has

@@ -1,7 +1,20 @@
-//! Errors from reading a source's body.
+//! Errors from claiming a mount and from reading a source's body.
 
 use autoradio_icy::chunked::ChunkedError;
 use autoradio_media::NumberedError;
+
+use super::StoreError;
+
+/// Why a mount could not be claimed.
+#[derive(Debug, thiserror::Error)]
+pub enum ClaimError {
+    /// Another source holds the mount.
+    #[error("another source is sending to the mount")]
+    MountInUse,
+    /// The claim could not be recorded. A later attempt may succeed.
+    #[error(transparent)]
+    NotRecorded(StoreError),
+}
 
 /// Why a source's body cannot be read any further.
 #[derive(Debug, thiserror::Error)]

@@ -2,12 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::Origin;
 use autoradio_placement::takeover::{URGENT_IDLE_MS, has_moved, may_be_back, stalled_ms};
 use tokio::time::{sleep, timeout};
 
-use super::{Claims, Held, Urgency, claim, release};
+use super::{ClaimError, Claims, Held, Urgency, claim, release};
 use crate::{
     context::Context,
     logs::{LiveMount, Seat, SourceHandle},
@@ -26,11 +25,11 @@ pub async fn seize(
     live: &Arc<LiveMount>,
     (origin, seat): (&Origin, &Seat),
     urgency: Urgency,
-) -> Result<(SourceHandle, Held), Refuse> {
+) -> Result<(SourceHandle, Held), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
     if !present.is_some_and(|present| present.priority < origin.priority || has_moved(&present, origin)) {
-        let handle = free_slot(ctx, live, (origin, seat), urgency).await.ok_or(Refuse::MountInUse)?;
+        let handle = free_slot(ctx, live, (origin, seat), urgency).await.ok_or(ClaimError::MountInUse)?;
         return Ok((handle, claim(claims, live, origin, urgency).await?));
     }
     let held = claim(claims, live, origin, urgency).await?;
@@ -40,7 +39,7 @@ pub async fn seize(
     .await;
     handle.map(|handle| (handle, held)).ok_or_else(|| {
         release(ctx, live.name().clone(), held.epoch);
-        Refuse::MountInUse
+        ClaimError::MountInUse
     })
 }
 

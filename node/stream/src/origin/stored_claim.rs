@@ -18,12 +18,14 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a claim was not stored.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum StoreError {
+pub enum StoreError {
     /// The caller has to decide again.
     #[error("the claim or this node's lease has changed")]
     Changed,
+    /// No leader or no node lease was available in time.
     #[error("no majority of the cluster can be reached, so no mount can be claimed here")]
     NoMajority,
+    /// The proposal failed.
     #[error("the mount cannot be claimed: {0}")]
     Raft(#[from] RaftError),
 }

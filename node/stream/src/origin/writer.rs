@@ -2,14 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{Container, Cut, Frame, Joint, Progress, Splicer, hls::Segmenter};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Claims, Held, Urgency, claim, timeline};
+use super::{ClaimError, Claims, Held, Urgency, claim, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
 /// How long a holder that lost its lease tries to claim the mount again. After its process was suspended, it must first
@@ -221,9 +220,9 @@ impl Writer {
         self.held = loop {
             let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Usual)).await {
                 Ok(Ok(held)) => break held,
-                Ok(Err(Refuse::MountInUse)) => return Err(Refuse::MountInUse.text()),
+                Ok(Err(error @ ClaimError::MountInUse)) => return Err(error.to_string()),
                 // The node's lease may have expired without the node knowing it yet, so retry.
-                Ok(Err(refuse)) => refuse.text(),
+                Ok(Err(error)) => error.to_string(),
                 Err(_) => format!("no response within {RECLAIM_LIMIT:?}"),
             };
             if Instant::now() >= until || !self.live.is_in(&self.claims.context().raft.catalog()) {

@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::Origin;
 use autoradio_media::{
     Cut, Detector, Parser, Splicer,
@@ -17,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::{Login, Pump};
 use crate::{
     logs::{LiveMount, Seat},
-    origin::{Claims, Urgency, Writer, seize},
+    origin::{ClaimError, Claims, Urgency, Writer, seize},
 };
 
 /// How long the new process tries to claim the mount before it reads the source. The kernel buffers about this much
@@ -83,9 +82,9 @@ impl Pump {
                 Ok((handle, held)) => {
                     return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
                 }
-                Err(Refuse::Busy(_)) if Instant::now() < deadline => sleep(backoff.step()).await,
-                Err(refuse) => {
-                    tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {}", refuse.text());
+                Err(ClaimError::NotRecorded(_)) if Instant::now() < deadline => sleep(backoff.step()).await,
+                Err(error) => {
+                    tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {error}");
                     return None;
                 }
             }

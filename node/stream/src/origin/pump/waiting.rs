@@ -97,7 +97,7 @@ impl Pump {
                     let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
                     return self.return_with(writer);
                 }
-                Err(refuse) => tracing::debug!(mount = %name, "the source still waits: {}", refuse.text()),
+                Err(error) => tracing::debug!(mount = %name, "the source still waits: {error}"),
             }
             self.next_attempt = self.now() + RETRY_AFTER;
         }

@@ -1,0 +1,184 @@
+//! Admits a source: the checks in their order, then the claim.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use autoradio_icy::sender_messages::SenderOptions;
+use autoradio_machine::{MountName, Origin};
+use autoradio_placement::{
+    fitness::fitness,
+    takeover::{HolderAnswer, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
+};
+use autoradio_runtime::connection_limits::Guest;
+use autoradio_text::sanitize;
+use tokio::time::timeout;
+
+use super::{
+    Credentials, Identity, Ingest, IngestError, PublishRequest, Publisher,
+    publisher::{Start, new_seat},
+    rules,
+};
+use crate::{
+    logs::{LiveMount, Seat},
+    origin::{Login, Urgency, seize},
+};
+
+/// With `sources-need-majority`, how long the leader's confirmation may take. An election fits into this time.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
+/// A sender's connection counts as working if it has delivered data this recently.
+const WORKING_WITHIN: Duration = Duration::from_millis(300);
+/// The longest user agent that is stored in a claim.
+const USER_AGENT_CHARS_MAX: usize = 200;
+
+impl Ingest {
+    /// Authenticates a source, applies priorities, and claims the mount.
+    ///
+    /// A source whose priority differs from the current holder's may be accepted without a claim. It goes on air later.
+    /// `permit` is the connection's permit from its limiter; authentication exempts the connection from eviction.
+    ///
+    /// # Errors
+    /// The reason to report to the client. Nothing needs to be released.
+    pub async fn publish(&self, request: PublishRequest, permit: &Guest) -> Result<Publisher, IngestError> {
+        let ctx = self.context();
+        let is_transcoder = request.credentials.is_transcoder();
+        if !is_transcoder {
+            self.check_majority(request.sender_options).await?;
+        }
+        let (identity, login) = self.log_in(&request, permit).await?;
+        // A transcoder is not a new source: its job was already running on this node.
+        if !is_transcoder && self.is_drained() {
+            return Err(IngestError::Drained);
+        }
+        let live = ctx.on_air.open(&request.mount, &ctx.raft.catalog());
+        let origin = self.origin(&request, identity);
+        let (mut seat, titles) = new_seat(ctx, origin.priority);
+        if let Credentials::Transcoder { stop, .. } = request.credentials {
+            seat.stop = stop;
+        }
+        let start = self.claim_or_defer(&live, (&origin, &seat), request.sender_options).await?;
+        let kind = rules::source_kind(&origin, request.sender_options);
+        let (claims, from, user_agent) = (self.claims().clone(), request.from, request.user_agent);
+        Ok(Publisher { claims, live, seat, titles, origin, login, start, kind, from, user_agent })
+    }
+
+    /// Predicts a rejection, for a protocol that must respond before it can call [`Ingest::publish`].
+    ///
+    /// # Errors
+    /// [`IngestError::MountInUse`] if a working source with the same priority holds the mount on another node.
+    pub async fn check_remote_holder(
+        &self,
+        mount: &MountName,
+        identity: &Identity,
+        from: IpAddr,
+    ) -> Result<(), IngestError> {
+        let ctx = self.context();
+        let catalog = ctx.raft.catalog();
+        let live = ctx.on_air.open(mount, &catalog);
+        // A holder with the same address may be this encoder, reconnecting after a broken connection.
+        let holder = catalog.origins.get(mount).map(|claim| &claim.origin);
+        if let Some(rival) = holder.filter(|it| it.priority == identity.priority && it.source != from.to_string())
+            && rival.node != ctx.raft.node_id()
+            && let HolderAnswer::Answered { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
+                self.claims().elsewhere().ask_holder(rival.node, &live).await
+        {
+            return Err(IngestError::MountInUse);
+        }
+        Ok(())
+    }
+
+    /// Rejects a source that needs a majority if this node has none. With `sources-need-majority`, the node also catches
+    /// up with the leader first, so that it knows every revoked password.
+    async fn check_majority(&self, options: SenderOptions) -> Result<(), IngestError> {
+        let ctx = self.context();
+        if options.needs_majority && !ctx.raft.has_majority() {
+            return Err(IngestError::SenderNeedsMajority);
+        }
+        if ctx.raft.settings().sources_need_majority {
+            let barrier = timeout(ctx.peers.consensus_timeout(MAJORITY_TIMEOUT), ctx.raft.barrier()).await;
+            if !matches!(barrier, Ok(Ok(()))) {
+                return Err(IngestError::ClusterNeedsMajority);
+            }
+        }
+        Ok(())
+    }
+
+    /// Authenticates the source. Its connection cannot be evicted while the password check is queued, or after it succeeds.
+    async fn log_in(&self, request: &PublishRequest, permit: &Guest) -> Result<(Identity, Login), IngestError> {
+        let ctx = self.context();
+        let mount = ctx.find_mount(&request.mount).await.ok_or(IngestError::UnknownMount)?;
+        let _in_flight = permit.work().ok_or(IngestError::Evicted)?;
+        let revision = u64::try_from(ctx.raft.catalog().revision).unwrap_or_default();
+        let identity = self.identify(&request.mount, &mount, &request.credentials, request.from.ip()).await?;
+        let login = if request.credentials.is_transcoder() {
+            Login::own()
+        } else {
+            let dj = mount.djs.get(identity.dj.as_deref().unwrap_or_default());
+            Login { revision, dj_hash: dj.map(|dj| dj.password_hash.clone()).unwrap_or_default() }
+        };
+        if !permit.stay() {
+            return Err(IngestError::Evicted);
+        }
+        Ok((identity, login))
+    }
+
+    /// Whether this node is drained and another node is healthy. A drained node still accepts a source that has no alternative.
+    fn is_drained(&self) -> bool {
+        let ctx = self.context();
+        let view = ctx.view.now();
+        let drained = ctx.raft.catalog().members.get(&view.me).is_some_and(|me| me.drained);
+        drained && view.catalog.members.keys().any(|id| *id != view.me && fitness(&view, *id).is_ok())
+    }
+
+    /// Describes the source for its claim.
+    fn origin(&self, request: &PublishRequest, identity: Identity) -> Origin {
+        let ctx = self.context();
+        let user_agent = request.user_agent.chars().filter(|c| !sanitize::is_unsafe(*c)).take(USER_AGENT_CHARS_MAX);
+        let mut origin = Origin {
+            node: ctx.raft.node_id(),
+            content_type: request.content_type.clone().unwrap_or_else(|| "audio/mpeg".into()),
+            source: request.from.ip().to_string(),
+            user_agent: user_agent.collect(),
+            ice: request.stream_info.clone(),
+            since_ms: Some(ctx.peers.keyring().time().now_ms()),
+            priority: identity.priority,
+            dj: identity.dj.unwrap_or_default(),
+            sender: request.sender,
+            ..Origin::default()
+        };
+        let catalog = ctx.raft.catalog();
+        if let Credentials::Transcoder { input, .. } = &request.credentials {
+            origin = rules::transcoded(origin, input, &catalog);
+        }
+        if let Some(own) = catalog.origins.get(&request.mount).filter(|claim| is_same_sender(&claim.origin, &origin)) {
+            // A sender keeps the priority of a takeover when it reconnects.
+            origin.priority = origin.priority.max(own.origin.priority);
+        }
+        origin
+    }
+
+    /// Claims the mount for a source, unless the source must wait.
+    async fn claim_or_defer(
+        &self,
+        live: &Arc<LiveMount>,
+        (origin, seat): (&Origin, &Seat),
+        options: SenderOptions,
+    ) -> Result<Start, IngestError> {
+        let ctx = self.context();
+        if let Some(present) = ctx.raft.catalog().origins.get(live.name()) {
+            let may_return = || may_return(&ctx.view.now(), live.name(), Some(present), origin);
+            if let Some(deferral) = rules::deferral(&present.origin, origin, options, may_return) {
+                return Ok(Start::Deferred(deferral));
+            }
+            // A sender of an earlier version reconnects for as long as its node reports no majority.
+            let is_working = live.source().is_some_and(|source| source.idle < WORKING_WITHIN);
+            if is_working
+                && has_moved(&present.origin, origin)
+                && options == SenderOptions::default()
+                && !ctx.raft.has_majority()
+            {
+                return Err(IngestError::AlreadyOnAir);
+            }
+        }
+        let (handle, held) = seize(self.claims(), live, (origin, seat), Urgency::Usual).await?;
+        Ok(Start::OnAir(handle, held))
+    }
+}

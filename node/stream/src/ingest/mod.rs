@@ -1,0 +1,53 @@
+//! The entry point for sources of every protocol.
+//!
+//! A protocol parses its handshake into a [`PublishRequest`] and calls [`Ingest::publish`]. It reports the result to
+//! its client, starts the [`Publisher`], and feeds the audio to the resulting [`Publication`]. Passwords, DJ time slots
+//! and priorities are enforced here and nowhere else (invariant 12, `docs/architecture.md`).
+
+mod admission;
+mod auth;
+mod error;
+mod password_rehash;
+mod publisher;
+mod request;
+mod rules;
+mod titles;
+
+use std::sync::Arc;
+
+pub use auth::Identity;
+pub use error::IngestError;
+pub use publisher::{Publication, Publisher, StoppedSource};
+pub use request::{Credentials, PublishRequest};
+pub use titles::TitleOutcome;
+use tokio::sync::mpsc;
+
+use crate::{Context, origin::Claims};
+
+/// Authenticates sources, puts them on air, and accepts their titles. Cheap to clone.
+#[derive(Clone)]
+pub struct Ingest {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    claims: Claims,
+    rehashes: mpsc::Sender<password_rehash::Rehash>,
+    pending_titles: titles::PendingTitles,
+}
+
+impl Ingest {
+    /// Starts the background task that upgrades old password hashes. Call it once per node.
+    pub fn start(claims: Claims) -> Self {
+        let rehashes = password_rehash::start(claims.context());
+        Self { inner: Arc::new(Inner { claims, rehashes, pending_titles: titles::PendingTitles::default() }) }
+    }
+
+    fn claims(&self) -> &Claims {
+        &self.inner.claims
+    }
+
+    fn context(&self) -> &Context {
+        self.inner.claims.context()
+    }
+}

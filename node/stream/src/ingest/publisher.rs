@@ -1,0 +1,169 @@
+//! The life of an accepted source: [`Publisher`], then [`Publication`], then [`StoppedSource`].
+
+use std::{net::SocketAddr, sync::Arc};
+
+use autoradio_machine::{MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_media::playout::SourceKind;
+use autoradio_text::Title;
+use tokio::{io::AsyncRead, sync::mpsc};
+use tokio_util::sync::CancellationToken;
+
+use super::{Ingest, rules::Deferral};
+use crate::{
+    Context,
+    logs::{LiveMount, Seat, SourceHandle},
+    origin::{Body, Claims, Ended, Held, Login, Pump, SavedPump, release},
+};
+
+/// The length of the queue of titles for the pump. Encoders send at most one title every few seconds.
+const TITLES_MAX: usize = 16;
+
+/// How an accepted source begins.
+pub(super) enum Start {
+    OnAir(SourceHandle, Held),
+    Deferred(Deferral),
+}
+
+/// Creates a source's seat, and the queue through which its pump receives titles.
+pub(super) fn new_seat(ctx: &Context, priority: i32) -> (Seat, mpsc::Receiver<Title>) {
+    let (titles, receiver) = mpsc::channel(TITLES_MAX);
+    (Seat { priority, titles, stop: ctx.stop.child_token(), aside: CancellationToken::new() }, receiver)
+}
+
+/// A source that was accepted, but whose client does not know that yet.
+#[must_use = "call `start` or `cancel`; otherwise the claim stays until it is swept"]
+pub struct Publisher {
+    pub(super) claims: Claims,
+    pub(super) live: Arc<LiveMount>,
+    pub(super) seat: Seat,
+    pub(super) titles: mpsc::Receiver<Title>,
+    pub(super) origin: Origin,
+    pub(super) login: Login,
+    pub(super) start: Start,
+    pub(super) kind: SourceKind,
+    pub(super) from: SocketAddr,
+    pub(super) user_agent: String,
+}
+
+impl Publisher {
+    /// Releases the claim. Call this if the handshake cannot be completed.
+    pub fn cancel(self) {
+        if let Start::OnAir(_, held) = &self.start {
+            release(self.claims.context(), self.live.name().clone(), held.epoch);
+        }
+    }
+
+    /// Prepares the mount log for the source's audio. Call this after the handshake, because it may wait for other nodes.
+    pub async fn start(self) -> Publication {
+        let Self { claims, live, seat, titles, origin, login, start, kind, from, user_agent } = self;
+        let (mount, agent) = (live.name().clone(), user_agent.as_str());
+        let (on_air, is_covered) = match start {
+            Start::OnAir(handle, held) => {
+                tracing::info!(%mount, %from, agent, dj = origin.dj, epoch = held.epoch, "on air");
+                (Some((handle, held)), false)
+            }
+            Start::Deferred(Deferral::Covered) => {
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "waits: another programme is on air");
+                (None, true)
+            }
+            Start::Deferred(Deferral::UntilFirstFrame) => {
+                tracing::info!(%mount, %from, agent, dj = origin.dj, "on air from its first frame");
+                (None, false)
+            }
+        };
+        let pump = Pump::start(claims.clone(), live, seat, (origin, login), on_air, kind).await;
+        Publication { claims, mount, from, pump: if is_covered { pump.covered() } else { pump }, titles }
+    }
+}
+
+impl Ingest {
+    /// Restores a source that the previous process handed over. The source does not authenticate again.
+    pub async fn resume(&self, live: Arc<LiveMount>, from: SocketAddr, saved: SavedPump) -> Publication {
+        let (claims, mount) = (self.claims().clone(), live.name().clone());
+        let (seat, titles) = new_seat(self.context(), saved.origin.priority);
+        let pump = Pump::resume(claims.clone(), live, seat, saved).await;
+        Publication { claims, mount, from, pump, titles }
+    }
+}
+
+/// A source that is ready for its audio. It is on air, or waits for its turn.
+pub struct Publication {
+    claims: Claims,
+    mount: MountName,
+    from: SocketAddr,
+    pump: Pump,
+    titles: mpsc::Receiver<Title>,
+}
+
+impl Publication {
+    /// Extracts an ICY metadata block after every `bytes` bytes of audio. `None` means that the stream has no such blocks.
+    pub fn with_metaint(self, bytes: Option<usize>) -> Self {
+        Self { pump: self.pump.with_metaint(bytes), ..self }
+    }
+
+    /// Returns the pump and its title queue, for a protocol that has its own rules for releasing the claim.
+    pub fn into_parts(self) -> (Pump, mpsc::Receiver<Title>) {
+        (self.pump, self.titles)
+    }
+
+    /// Plays the audio from `stream` until the source ends, or until `handover` is cancelled.
+    pub async fn run(
+        self,
+        stream: &mut (impl AsyncRead + Unpin),
+        body: &mut Body,
+        handover: &CancellationToken,
+    ) -> StoppedSource {
+        let Self { claims, mount, from, mut pump, titles } = self;
+        let reason = handover.run_until_cancelled(pump.run(stream, body, titles)).await;
+        if reason.is_none() {
+            pump.flush();
+        }
+        let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
+        StoppedSource { claims, mount, from, epoch, is_on_air, reason, saved: pump.save() }
+    }
+}
+
+/// A source that is no longer read. It has left this node's source slot, but may still hold the claim.
+#[must_use = "call `finish` or `into_saved`; otherwise the claim stays until it is swept"]
+pub struct StoppedSource {
+    claims: Claims,
+    mount: MountName,
+    from: SocketAddr,
+    epoch: u64,
+    is_on_air: bool,
+    reason: Option<Ended>,
+    saved: SavedPump,
+}
+
+impl StoppedSource {
+    /// Why the source ended; `None` if a handover interrupted it.
+    pub fn reason(&self) -> Option<&Ended> {
+        self.reason.as_ref()
+    }
+
+    /// Whether the next process can continue this source. A transcoder cannot be continued: it exits with this process.
+    pub fn can_hand_over(&self) -> bool {
+        self.reason.is_none() && self.saved.origin.priority != TRANSCODER_PRIORITY
+    }
+
+    /// Keeps the claim, and returns the state that the next process passes to [`Ingest::resume`].
+    pub fn into_saved(self) -> SavedPump {
+        self.saved
+    }
+
+    /// Releases the claim, and logs why the source ended.
+    pub fn finish(self) {
+        let Self { claims, mount, from, epoch, is_on_air, reason, .. } = self;
+        let (ctx, reason) = (claims.context(), reason.unwrap_or(Ended::Stopped));
+        if let Ended::Unplayable(why) = &reason {
+            tracing::warn!(%mount, %from, "source refused: {why}");
+            ctx.on_air.shows().refuse(&mount, why.to_string());
+        }
+        if is_on_air && !matches!(reason, Ended::Overtaken) {
+            release(ctx, mount.clone(), epoch);
+        }
+        if !matches!(reason, Ended::Unplayable(_)) {
+            tracing::info!(%mount, %from, epoch, "off air: {reason}");
+        }
+    }
+}

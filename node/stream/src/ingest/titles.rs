@@ -1,0 +1,146 @@
+//! Title updates that arrive separately from the audio. Any node accepts them and forwards them to the origin.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
+
+use autoradio_cluster::peer::Lane;
+use autoradio_machine::MountName;
+use autoradio_media::Container;
+use autoradio_proto::peer::SetTitleRequest;
+use autoradio_runtime::backoff::Backoff;
+use autoradio_text::Title;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{Credentials, Ingest, IngestError};
+use crate::Context;
+
+/// How long the origin may take to set a title.
+const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a title waits for its source. Encoders send their first title while they connect, and automation even earlier.
+const SOURCE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The initial and the maximum delay between attempts to set a waiting title.
+const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+
+/// The result of a title update that was not rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TitleOutcome {
+    /// The title is set, waits for its source, or was not needed.
+    Accepted,
+    /// The stream's format (WebM or video) cannot carry titles, so only the status shows the title.
+    StatusOnly,
+}
+
+/// Tracks the titles that wait for their source. Only the newest title of each mount and DJ keeps waiting.
+#[derive(Default)]
+pub(super) struct PendingTitles(Mutex<BTreeMap<(MountName, String), CancellationToken>>);
+
+impl PendingTitles {
+    /// Cancels the previous title's wait, and returns the token for the new title. The caller cancels it when done.
+    fn replace(&self, mount: &MountName, dj: Option<&str>, stop: &CancellationToken) -> CancellationToken {
+        let (key, token) = ((mount.clone(), dj.unwrap_or_default().to_owned()), stop.child_token());
+        let mut pending = self.0.lock().expect("no code panics while holding the lock on pending titles");
+        pending.retain(|_, token| !token.is_cancelled());
+        if let Some(previous) = pending.insert(key, token.clone()) {
+            previous.cancel();
+        }
+        token
+    }
+}
+
+impl Ingest {
+    /// Authenticates a title update and applies it. With `title` set to `None`, only the credentials are checked.
+    ///
+    /// # Errors
+    /// As for [`Ingest::authenticate`].
+    pub async fn update_title(
+        &self,
+        mount: &MountName,
+        credentials: &Credentials,
+        from: IpAddr,
+        title: Option<Title>,
+    ) -> Result<TitleOutcome, IngestError> {
+        if credentials.is_transcoder() {
+            // The node copies titles to transcoded mounts itself. A transcoder knows only those embedded in its input.
+            return Ok(TitleOutcome::Accepted);
+        }
+        let identity = self.authenticate(mount, credentials, from).await?;
+        let Some(title) = title else { return Ok(TitleOutcome::Accepted) };
+        tracing::info!(%mount, title = title.text(), "new title");
+        self.set_or_defer(mount, identity.dj, title).await;
+        Ok(if cannot_carry_titles(self.context(), mount) { TitleOutcome::StatusOnly } else { TitleOutcome::Accepted })
+    }
+
+    /// Sets a title now, or as soon as the source of the same DJ is on air.
+    async fn set_or_defer(&self, mount: &MountName, dj: Option<String>, title: Title) {
+        let ctx = self.context();
+        let replaced = self.inner.pending_titles.replace(mount, dj.as_deref(), &ctx.stop);
+        let (pending, mut catalogs) = (replaced.clone().drop_guard(), ctx.raft.watch_catalog());
+        let is_dj_on_air = is_on_air(ctx, mount, dj.as_deref());
+        if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title).await {
+            return;
+        }
+        if let (Some(false), Some(live), Some(dj)) = (is_dj_on_air, ctx.on_air.get(mount), &dj) {
+            // Another source is on air, and this DJ's source may wait for hours, far beyond the timeout below.
+            live.keep_title(dj, title.clone());
+        }
+        let (ingest, mount) = (self.clone(), mount.clone());
+        ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(SOURCE_TIMEOUT, async move {
+            let (ctx, _pending) = (ingest.context(), pending);
+            let mut backoff = Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1);
+            while is_on_air(ctx, &mount, dj.as_deref()) != Some(true) || !set_at_origin(ctx, &mount, &title).await {
+                tokio::select! {
+                    () = sleep(backoff.step()) => {}
+                    Ok(()) = catalogs.changed() => backoff.reset(),
+                }
+            }
+            if let Some((live, dj)) = ctx.on_air.get(&mount).zip(dj) {
+                live.take_title(&dj);
+            }
+        })));
+    }
+}
+
+/// Whether the DJ's source is on air; `None` if the mount has no claim. Without a `dj`, any source but a fallback matches.
+fn is_on_air(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Option<bool> {
+    let catalog = ctx.raft.catalog();
+    catalog.origins.get(mount).map(|claim| !claim.origin.is_fallback() && dj.is_none_or(|dj| claim.origin.dj == dj))
+}
+
+fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
+    let view = ctx.view.now();
+    let Some(claim) = view.catalog.origins.get(mount) else { return false };
+    let log = view.loads.get(&claim.origin.node).and_then(|report| report.load.mounts.get(mount));
+    let log = log.filter(|log| log.epoch == claim.epoch);
+    Container::of_mime(log.map_or(&claim.origin.content_type, |log| &log.content_type)) == Container::WebM
+        || log.is_some_and(|log| log.codec.contains("theora"))
+}
+
+/// Passes a title to the mount's source, on this node or another. Returns whether a source accepted it.
+async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title) -> bool {
+    if ctx.on_air.get(mount).is_some_and(|live| live.set_title(title.clone())) {
+        return true;
+    }
+    let Some(origin) = ctx.raft.catalog().origins.get(mount).map(|claim| claim.origin.node) else { return false };
+    if origin == ctx.raft.node_id() {
+        return false;
+    }
+    let forward = async {
+        let mut client = ctx.peers.client_on(origin, Lane::Data).ok()?;
+        let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned() };
+        Some(client.set_title(request).await.ok()?.into_inner().done)
+    };
+    timeout(ctx.peers.request_timeout(origin, ORIGIN_TIMEOUT), forward).await.ok().flatten().unwrap_or(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_title_cancels_only_the_pending_title_of_the_same_dj() {
+        let (pending, stop) = (PendingTitles::default(), CancellationToken::new());
+        let mount = MountName::parse("/a").unwrap();
+        let tokens = ["ann", "bob", "ann"].map(|dj| pending.replace(&mount, Some(dj), &stop));
+        assert_eq!(tokens.map(|token| token.is_cancelled()), [true, false, false]);
+    }
+}
