@@ -1,4 +1,4 @@
-//! What every part of a node shares.
+//! The state shared by all parts of a node.
 
 use std::sync::Arc;
 
@@ -16,12 +16,12 @@ use crate::{
     metrics::Metrics,
 };
 
-/// What every part of a running node shares. Cheap to clone.
+/// The state shared by all parts of a running node. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {
-    /// What the node was told.
+    /// The node's configuration.
     pub config: Arc<Config>,
-    /// The replicated state, and the way to change it.
+    /// Reads the replicated state and proposes changes to it.
     pub raft: RaftHandle,
     /// The cluster as this node sees it now.
     pub view: ViewHandle,
@@ -31,7 +31,7 @@ pub struct Context {
     pub http: autoradio_http::Context,
     /// Relays, fallbacks and transcoders.
     pub sources: autoradio_sources::Context,
-    /// What etcd's clients meet.
+    /// The etcd API.
     pub etcd: autoradio_etcd::Context,
     /// The certificate for HTTPS.
     pub https: autoradio_https::Context,
@@ -41,12 +41,12 @@ pub struct Context {
     pub stop: CancellationToken,
     /// Owns every task of the node; the node has stopped when it is empty.
     pub tasks: TaskTracker,
-    /// Owns tasks that the node needs for as long as it runs.
+    /// Supervises the tasks that must run as long as the node does.
     pub lasting: Lasting,
 }
 
 impl Context {
-    /// What the parts of a node share that stands on these.
+    /// Creates the contexts of all subsystems.
     #[must_use]
     pub fn new(config: Arc<Config>, raft: RaftHandle, view: ViewHandle, watch_hub: Arc<WatchHub>) -> Self {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
@@ -142,3 +142,5 @@ fn http_context(
         lasting: stream.lasting,
     }
 }
+
+//~ lasting>supervisor

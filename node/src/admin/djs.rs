@@ -1,4 +1,4 @@
-//! Who may send to a mount besides its own user, and cutting off who does.
+//! DJ accounts of a mount, and the commands that disconnect or replace its source.
 
 use autoradio_cluster::{caller::Asker, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
@@ -9,7 +9,7 @@ use tonic::Status;
 
 use super::{mounts, settings::check_username};
 
-/// Adds somebody; gives what he is, the mount, and his password.
+/// Adds a DJ. Returns the DJ, the updated mount and the generated password.
 pub(super) async fn create(
     raft: &RaftHandle,
     asker: &Asker,
@@ -23,7 +23,7 @@ pub(super) async fn create(
     dj.check().map_err(Status::invalid_argument)?;
     let mount = mounts::change(raft, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
-            return Err(format!("{} may send to {name} already", info.name));
+            return Err(format!("{name} already has a user named {}", info.name));
         }
         mount.djs.insert(info.name.clone(), dj.clone());
         mount.check_programme()
@@ -32,7 +32,7 @@ pub(super) async fn create(
     Ok((DjInfo { on_air: false, ..info }, mount, password))
 }
 
-/// All of a mount's.
+/// Lists the mount's DJs and marks the one who is on air.
 pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<DjInfo> {
     let on_air = view.catalog.origins.get(name).map(|claim| claim.origin.dj.as_str()).unwrap_or_default();
     let info = |(name, dj): (&String, &Dj)| DjInfo {
@@ -45,18 +45,18 @@ pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<D
     mount.djs.iter().map(info).collect()
 }
 
-/// Lets somebody send no more. Whichever node he is connected to cuts him off when it hears of it.
+/// Deletes a DJ. The node that the DJ is connected to closes the connection when it applies the change.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName, dj: &str) -> Result<(), Status> {
     let deleted = mounts::change(raft, asker, name, |mount| {
         let there = mount.djs.remove(dj).is_some();
         there.then_some(()).ok_or_else(|| {
-            format!("{name} has no dj {dj}; radioctl dj list {} shows those there are", shell::quote(name))
+            format!("{name} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(name))
         })
     });
     deleted.await.map(drop)
 }
 
-/// Cuts off the source that is on air, wherever it is; says whose it was.
+/// Disconnects the current source, on whichever node it is. Returns a description of that source.
 pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> Result<String, Status> {
     raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
     let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_fallback());
@@ -70,7 +70,7 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Asker, name: &MountName) -> 
     Ok(format!("{who}{} ({})", claim.origin.source, claim.origin.user_agent))
 }
 
-/// Gives the mount to a dj or to its own user: at once where his source waits, else when it comes.
+/// Gives the mount to a DJ or to the mount's own user. A waiting source takes over at once, any other when it connects.
 pub(super) async fn take_over(raft: &RaftHandle, asker: &Asker, name: &MountName, user: &str) -> Result<(), Status> {
     let now_ms = raft.peers().keyring().time().now_ms();
     let given = mounts::change(raft, asker, name, |mount| {
@@ -79,7 +79,7 @@ pub(super) async fn take_over(raft: &RaftHandle, asker: &Asker, name: &MountName
             None if user == mount.username => "",
             _ => {
                 return Err(format!(
-                    "{user} may not send to {name} now; radioctl dj list {} shows who may",
+                    "{user} may not send to {name} now; list the DJs and their time slots with: radioctl dj list {}",
                     shell::quote(name)
                 ));
             }

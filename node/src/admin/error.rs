@@ -1,4 +1,4 @@
-//! What radioctl is told when something cannot be done: a code for programs, a sentence that says what to try.
+//! Converts errors to gRPC statuses for radioctl: a code for programs, and a message that suggests a fix.
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{AuthRefusal, Refusal};
@@ -20,14 +20,14 @@ pub(crate) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(_) | RaftError::NoLeader | RaftError::Forward { .. } => Code::Unavailable,
     };
     let hint = match code {
-        Code::Unavailable => "; see radioctl status for the nodes that are missing, and try again",
-        Code::DeadlineExceeded => "; look with radioctl whether it was, before trying again",
+        Code::Unavailable => "; check radioctl status for unreachable nodes, and try again",
+        Code::DeadlineExceeded => "; check with radioctl whether the change was applied before you retry",
         _ => "",
     };
     Status::new(code, format!("{error}{hint}"))
 }
 
-/// The status for what was refused of a read.
+/// The status for a read that the state machine rejected.
 pub(super) fn from_refusal(refusal: &Refusal) -> Status {
     match refusal {
         Refusal::Auth(refusal) => from_auth(refusal),
@@ -35,21 +35,21 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
     }
 }
 
-/// etcd's words are for its clients: people are told what to do.
+/// Replaces etcd's wording, which exists for etcd clients, with messages that suggest a fix.
 fn from_auth(refusal: &AuthRefusal) -> Status {
     match refusal {
         AuthRefusal::UserEmpty => {
-            Status::unauthenticated("this cluster asks who you are: radioctl --user NAME, or use the admin socket")
+            Status::unauthenticated("authentication required: use radioctl --user NAME or the admin socket")
         }
         AuthRefusal::InvalidToken | AuthRefusal::OldRevision => {
             Status::unauthenticated("users or roles were changed a moment ago; try again")
         }
         AuthRefusal::Denied => Status::permission_denied("your role does not permit this; an owner can change that"),
-        AuthRefusal::UserNotFound => Status::not_found("no such user; radioctl user list shows those there are"),
-        AuthRefusal::UserExists => Status::already_exists("there is a user of that name already"),
-        AuthRefusal::RoleExists => Status::aborted("somebody else made the role at the same time; try again"),
+        AuthRefusal::UserNotFound => Status::not_found("no such user; list users with: radioctl user list"),
+        AuthRefusal::UserExists => Status::already_exists("a user with that name already exists"),
+        AuthRefusal::RoleExists => Status::aborted("another client created the role at the same time; try again"),
         AuthRefusal::InvalidManagement => Status::failed_precondition(
-            "the user root and its role stay while auth is enabled; see radioctl auth disable",
+            "the root user and its role cannot be removed while auth is enabled; see radioctl auth disable",
         ),
         other => Status::invalid_argument(other.to_string()),
     }
@@ -75,7 +75,7 @@ fn refusal_code(refusal: &Refusal) -> Code {
     }
 }
 
-/// There is no such mount.
+/// The status for an unknown mount.
 pub(super) fn no_mount(name: &str) -> Status {
-    Status::not_found(format!("no mount {name}; radioctl list-mounts shows those there are"))
+    Status::not_found(format!("no mount {name}; list mounts with: radioctl list-mounts"))
 }

@@ -1,4 +1,4 @@
-//! Sound files for fallbacks: put, listed, deleted.
+//! Uploads, lists and deletes the audio files used as fallbacks.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{
@@ -11,10 +11,10 @@ use tonic::Status;
 
 use super::error::from_raft;
 
-/// A transaction takes 128 operations at most.
+/// Below the limit of 128 operations per transaction.
 const DELETES_PER_COMMAND: usize = 100;
 
-/// Stores one piece, and the file with its last; gives the upload's number.
+/// Stores one chunk of an upload. The last chunk also creates the file. Returns the upload id.
 pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileRequest) -> Result<u64, Status> {
     let PutFileRequest { name, upload, offset_bytes, total_bytes, data } = request;
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
@@ -22,17 +22,17 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileReques
     if bytes > FILE_BYTES_MAX {
         let most = FILE_BYTES_MAX >> 20;
         return Err(Status::invalid_argument(format!(
-            "a file may have {most} MiB; give a shorter one, or one in MP3 or Opus"
+            "the file is larger than the limit of {most} MiB; shorten it, or encode it as MP3 or Opus"
         )));
     }
     if offset == 0 && !is_sound(&data) {
         return Err(Status::invalid_argument(
-            "this is no sound file; MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF are taken",
+            "not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF",
         ));
     }
     let end = offset.saturating_add(data.len());
     if data.is_empty() || data.len() > FILE_PIECE_BYTES || end > bytes {
-        return Err(Status::invalid_argument("the piece does not fit its file; did that change while it was sent?"));
+        return Err(Status::invalid_argument("invalid chunk size or offset; did the file change during the upload?"));
     }
     raft.read(|machine| machine.check_room_for_files(bytes - offset)).map_err(Status::resource_exhausted)?;
     let content =
@@ -41,7 +41,7 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileReques
     if end == bytes {
         let file = StoredFile { content, bytes };
         raft.read(|machine| machine.file_pieces(file))
-            .ok_or_else(|| Status::aborted("it stood still for too long; try again"))?;
+            .ok_or_else(|| Status::aborted("the upload stalled for too long; try again"))?;
         let replaced = raft.read(|machine| machine.file(&name));
         propose(raft, asker, name.put(file)).await?;
         if let Some(replaced) = replaced {
@@ -51,7 +51,8 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Asker, request: PutFileReques
     Ok(content)
 }
 
-/// By its first bytes; what only looks so is found when it is transcoded, and is in the status then.
+/// Checks only the first bytes. A file that merely looks like audio fails when it is transcoded, and the status reports
+/// that.
 fn is_sound(start: &[u8]) -> bool {
     let marks: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
     // A recording of a stream begins in the middle of a frame.
@@ -69,13 +70,13 @@ async fn delete_leftovers(raft: &RaftHandle, name: &FileName, old: StoredFile) {
     for batch in deletes.chunks(DELETES_PER_COMMAND) {
         let success = batch.iter().cloned().map(Op::Delete).collect();
         if let Err(error) = raft.propose(Command::Txn(TxnRequest { success, ..TxnRequest::default() })).await {
-            tracing::info!(%error, file = %name, "the old content of the file is left to the next sweep");
+            tracing::info!(%error, file = %name, "cannot delete the file's old content; the next sweep will delete it");
             return;
         }
     }
 }
 
-/// All files.
+/// Lists all files with the mounts that use them.
 pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     let users = machine.users_by_file();
     let info = |(name, file): (FileName, StoredFile)| {
@@ -91,14 +92,14 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
     machine.files().into_iter().map(info).collect()
 }
 
-/// Deletes a file that is no mount's fallback, with its content.
+/// Deletes a file and its content, unless a mount uses it as a fallback.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Result<(), Status> {
     let name: FileName = name.parse().map_err(Status::invalid_argument)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
         let why = format!(
-            "it is a fallback of {mount}; give that another first: radioctl edit-mount {} --fallback …",
+            "the file is a fallback of {mount}; change that first: radioctl edit-mount {} --fallback …",
             shell::quote(mount)
         );
         return Err(Status::failed_precondition(why));
@@ -108,7 +109,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &str) -> Resu
     Ok(())
 }
 
-/// Refuses a mount whose fallback is a file that is not there.
+/// Rejects a mount whose fallback names a missing file.
 pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
     mount
         .files()
@@ -117,5 +118,7 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
 }
 
 fn no_file(name: &FileName) -> String {
-    format!("there is no file {name}; radioctl list-files shows those there are, radioctl put-file adds one")
+    format!("there is no file {name}; list files with radioctl list-files, or add one with radioctl put-file")
 }
+
+//~ is_sound>is_audio most>max_mib marks>signatures

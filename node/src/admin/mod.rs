@@ -1,4 +1,4 @@
-//! radioctl's service: on the admin socket and on the client port.
+//! The gRPC services behind radioctl, served on the admin socket and the client port.
 
 mod cluster_settings;
 mod djs;
@@ -29,19 +29,19 @@ use tokio::sync::watch;
 
 pub use trust::trust_service;
 
-/// The service, for the node behind `context`; it refuses while there is none.
+/// The Admin service: mounts, DJs, files and settings. Calls fail while the daemon has no running node.
 #[must_use]
 pub fn service(context: watch::Receiver<Presence>) -> AdminServer<service::AdminService> {
     AdminServer::new(service::AdminService::new(context))
 }
 
-/// Doctor, events, hooks and `apply`, for the node behind `context`; it refuses while there is none.
+/// The Ops service: doctor, events, webhooks and `apply`. Calls fail while the daemon has no running node.
 #[must_use]
 pub fn ops(context: watch::Receiver<Presence>) -> OpsServer<service::AdminService> {
     OpsServer::new(service::AdminService::new(context)).max_decoding_message_size(APPLY_BYTES_MAX)
 }
 
-/// Users and the audit log, for the node behind `context`; it refuses while there is none.
+/// The People service: users and the audit log. Calls fail while the daemon has no running node.
 #[must_use]
 pub fn people(context: watch::Receiver<Presence>) -> PeopleServer<people::PeopleService> {
     PeopleServer::new(people::PeopleService { context })

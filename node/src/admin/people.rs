@@ -17,10 +17,10 @@ use super::{
 };
 use crate::context::Context;
 
-/// How often a change is made anew when somebody else's came between.
+/// Attempts at a change that conflicts with concurrent changes.
 const TRIES: usize = 5;
 
-/// The longest name of a person, in bytes: it stands in tables.
+/// The longest user name, in bytes. Names are shown in tables.
 const NAME_BYTES_MAX: usize = 64;
 
 /// Users and the audit log.
@@ -29,7 +29,7 @@ pub struct PeopleService {
 }
 
 impl PeopleService {
-    /// The node, for an owner, with what is true now.
+    /// Waits for a linearizable read, checks that the caller is an owner, and returns the node's context.
     async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
         let context = ready(&self.context)?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
@@ -39,11 +39,11 @@ impl PeopleService {
     }
 }
 
-/// A name that `etcdctl --user NAME:PASSWORD` can carry.
+/// Accepts only names that work in `etcdctl --user NAME:PASSWORD`.
 fn check_name(name: &str) -> Result<(), Status> {
     let plain = name.chars().all(|c| !c.is_control() && !c.is_whitespace() && c != ':');
     if name.is_empty() || name.len() > NAME_BYTES_MAX || !plain {
-        let text = format!("a user's name has 1 to {NAME_BYTES_MAX} bytes, without blanks and colons");
+        let text = format!("a user name must have 1 to {NAME_BYTES_MAX} bytes and no spaces or colons");
         return Err(Status::invalid_argument(text));
     }
     Ok(())
@@ -54,7 +54,7 @@ fn info(name: &str, user: &User) -> UserInfo {
     UserInfo { name: name.to_owned(), roles, prefixes, password: user.password_hash.is_some() }
 }
 
-/// A user as it is here: whoever proposed has applied it.
+/// Reads a user from the local state. This node has already applied any change that it proposed.
 fn user_now(context: &Context, name: &str) -> Option<UserInfo> {
     context.raft.read(|machine| machine.auth_user(name).map(|user| info(name, user)))
 }
@@ -63,7 +63,7 @@ async fn change(context: &Context, asker: &Asker, command: AuthCommand) -> Resul
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
-/// What enables auth: the root user that etcd demands is made where there is none, without a password.
+/// Builds the command that enables auth. etcd requires a root user, so one without a password is added if missing.
 fn enable(machine: &Machine) -> AuthCommand {
     let mut commands = Vec::new();
     let root = machine.auth_user(ROOT);
@@ -91,7 +91,7 @@ impl People for PeopleService {
             all.extend(context.raft.read(|machine| role.give(machine, &name)));
             match context.raft.propose_as(&asker, Command::Auth(AuthCommand::All(all))).await {
                 Ok(_) => return Ok(Response::new(UserReply { user: user_now(&context, &name), password })),
-                // Somebody made the role, or deleted it, a moment ago.
+                // Another client just created or deleted the role.
                 Err(error)
                     if matches!(
                         error.refusal(),
@@ -100,7 +100,7 @@ impl People for PeopleService {
                 Err(error) => return Err(from_raft(&error)),
             }
         }
-        Err(Status::aborted(format!("roles were changed by others at the same time, {TRIES} times; try again")))
+        Err(Status::aborted(format!("conflicting role changes in {TRIES} attempts; try again")))
     }
 
     async fn list_users(&self, request: Request<ListUsersRequest>) -> Result<Response<ListUsersReply>, Status> {
@@ -127,7 +127,7 @@ impl People for PeopleService {
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
-            let text = format!("{name} logs in by certificate only; delete it and add it anew to give it a password");
+            let text = format!("{name} logs in by certificate only; to set a password, delete the user and add it again");
             return Err(Status::failed_precondition(text));
         }
         let (password, password_hash) = password::make()?;
@@ -178,3 +178,5 @@ mod tests {
         machine.apply(2, &Command::Auth(again)).result.unwrap();
     }
 }
+
+//~ names_are_plain>names_with_spaces_or_colons_are_rejected

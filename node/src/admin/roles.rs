@@ -1,8 +1,8 @@
-//! Roles for people, as etcd's users and roles: there is one list of them. Pure.
+//! Maps radioctl's roles to etcd's users and roles, so that both tools share one list. No IO.
 //!
 //! An *owner* is a user with the role `root`. An *operator* has a role that may read and write the mounts below a prefix.
-//! A *viewer* has a role that may read what is shown of the cluster. Mounts' keys hold hashes of passwords, which the
-//! admin service never shows: viewers have no permission to read the keys themselves.
+//! A *viewer* has a role that may read the cluster's status. Viewers may not read the mount keys, because those hold
+//! password hashes. The admin service never shows the hashes.
 
 use autoradio_machine::{
     Access, AuthCommand, MEMBERS_PREFIX, MOUNTS_PREFIX, Machine, MountName, ORIGINS_PREFIX, Permission, PermissionKind,
@@ -10,23 +10,23 @@ use autoradio_machine::{
 };
 use bytes::Bytes;
 
-/// The role of viewers.
+/// Name of the etcd role for viewers.
 const VIEWER: &str = "viewer";
-/// What the role of operators of a prefix begins with; the prefix follows.
+/// An operator's etcd role is named by this text followed by the mount prefix.
 const OPERATOR: &str = "operator:";
 
 /// A person's role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Everything.
+    /// May do everything.
     Owner,
-    /// All that is done to the mounts below a prefix, and to look at the cluster.
+    /// May manage the mounts below a prefix and view the cluster.
     Operator(String),
-    /// To look.
+    /// May only view the cluster.
     Viewer,
 }
 
-/// A prefix without an end: what comes after all keys that begin with it.
+/// The range end for a prefix: the first key after all keys that start with it.
 fn end_of(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {
@@ -35,7 +35,7 @@ fn end_of(prefix: &[u8]) -> Bytes {
             return end.into();
         }
     }
-    // Nothing comes after: open.
+    // No key follows the prefix. In etcd, `\0` means an open-ended range.
     Bytes::from_static(b"\0")
 }
 
@@ -43,21 +43,21 @@ fn below(kind: PermissionKind, prefix: &str) -> Permission {
     Permission { kind, key: Bytes::copy_from_slice(prefix.as_bytes()), range_end: end_of(prefix.as_bytes()) }
 }
 
-/// What viewing is, in keys: members and who is on air.
+/// The key prefixes that a viewer may read: members and origins.
 fn seen() -> [String; 2] {
     [MEMBERS_PREFIX.trim_end_matches('/').to_owned() + "/", ORIGINS_PREFIX.to_owned() + "/"]
 }
 
 impl Role {
-    /// From radioctl's words.
+    /// Parses radioctl's role name and `--prefix`.
     pub(super) fn parse(role: &str, prefix: &str) -> Result<Self, String> {
         match (role, prefix) {
             ("owner", "") => Ok(Self::Owner),
             ("viewer", "") => Ok(Self::Viewer),
             ("operator", "") => Err("an operator needs --prefix, such as /dj/; / is for all mounts".into()),
             ("operator", prefix) => check_prefix(prefix).map(|()| Self::Operator(prefix.to_owned())),
-            ("owner" | "viewer", _) => Err(format!("--prefix goes with operators; {role}s have none")),
-            _ => Err(format!("there is no role {role:?}; there are owner, operator and viewer")),
+            ("owner" | "viewer", _) => Err(format!("--prefix applies only to operators, not to {role}s")),
+            _ => Err(format!("unknown role {role:?}; use owner, operator or viewer")),
         }
     }
 
@@ -73,7 +73,7 @@ impl Role {
     fn permissions(&self) -> Vec<Permission> {
         let mut all: Vec<_> = seen().iter().map(|prefix| below(PermissionKind::Read, prefix)).collect();
         match self {
-            // Root needs none.
+            // The root role needs no permissions.
             Self::Owner => all.clear(),
             Self::Operator(prefix) => {
                 all.push(below(PermissionKind::ReadWrite, &format!("{MOUNTS_PREFIX}{prefix}")));
@@ -83,7 +83,7 @@ impl Role {
         all
     }
 
-    /// What has to be done so that a new user has this role; the role is made where it is not there.
+    /// The commands that grant this role to a new user. They create the role if it is missing.
     pub(super) fn give(&self, machine: &Machine, user: &str) -> Vec<AuthCommand> {
         let role = self.name();
         let mut commands = Vec::new();
@@ -91,7 +91,7 @@ impl Role {
             if machine.auth_role(&role).is_none() {
                 commands.push(AuthCommand::RoleAdd { role: role.clone() });
             }
-            // Also where it is there: somebody may have changed it.
+            // Grant even if the role exists, because it may have been edited.
             let grant = |permission| AuthCommand::RoleGrant { role: role.clone(), permission };
             commands.extend(self.permissions().into_iter().map(grant));
         }
@@ -100,7 +100,7 @@ impl Role {
     }
 }
 
-/// A user's roles in radioctl's words, and the prefixes; those that were made with etcdctl by their names.
+/// Returns a user's radioctl role names and operator prefixes. Roles created with etcdctl keep their own names.
 pub(super) fn of(user: &User) -> (Vec<String>, Vec<String>) {
     let (mut roles, mut prefixes) = (Vec::new(), Vec::new());
     for role in &user.roles {
@@ -122,12 +122,12 @@ fn check_prefix(prefix: &str) -> Result<(), String> {
     if prefix == "/" {
         return Ok(());
     }
-    // What a mount's name may begin with, so that it says what it seems to say.
+    // The prefix must be a valid start of a mount name, or it would not match what it appears to match.
     let name = format!("{}x", prefix);
-    MountName::parse(&name).map(drop).map_err(|reason| format!("{prefix:?} is no prefix of mounts' names: {reason}"))
+    MountName::parse(&name).map(drop).map_err(|reason| format!("{prefix:?} is not a valid mount prefix: {reason}"))
 }
 
-/// Refuses who may not look at the cluster.
+/// Rejects a caller who may not view the cluster.
 pub(super) fn permit_view(machine: &Machine, who: &Who) -> Result<(), Refusal> {
     let prefixes = seen();
     prefixes.iter().try_for_each(|prefix| {
@@ -150,7 +150,7 @@ mod tests {
         commands.extend(role.give(&machine, "u"));
         commands.push(AuthCommand::Enable);
         for command in commands {
-            machine.apply(1, &Command::Auth(command)).result.expect("it is taken");
+            machine.apply(1, &Command::Auth(command)).result.expect("the command is accepted");
         }
         let who = Who::User { name: "u".into(), auth_revision: machine.auth_revision() };
         (machine, who)
@@ -179,7 +179,7 @@ mod tests {
     fn a_viewer_sees_and_changes_nothing_and_an_owner_may_everything() {
         let (viewer, who) = machine(&Role::Viewer);
         assert!(permit_view(&viewer, &who).is_ok() && !writes(&viewer, &who, "autoradio/mounts/a"));
-        assert!(viewer.permit(&who, Access::Read(b"autoradio/mounts/a", b"")).is_err(), "hashes are in there");
+        assert!(viewer.permit(&who, Access::Read(b"autoradio/mounts/a", b"")).is_err(), "mount keys hold password hashes");
         let (owner, who) = machine(&Role::Owner);
         assert!(permit_view(&owner, &who).is_ok() && writes(&owner, &who, "x"));
         assert!(owner.permit(&who, Access::Root).is_ok());
@@ -205,3 +205,5 @@ mod tests {
         assert_eq!(end_of(b"\xff"), "\0");
     }
 }
+
+//~ seen>viewer_prefixes give>grant_commands end_of>prefix_end a_viewer_sees_and_changes_nothing_and_an_owner_may_everything>viewer_is_read_only_and_owner_may_do_everything roles_are_read_and_nonsense_is_refused>roles_are_parsed_and_invalid_ones_rejected

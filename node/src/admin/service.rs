@@ -39,14 +39,16 @@ impl AdminService {
         ready(&self.context)
     }
 
-    /// The node, for who may look at the cluster. As this node has it: a minority answers this, too.
+    /// Returns the node's context if the caller may view the cluster. Uses local state, so it also works without a
+    /// majority.
     pub(super) async fn for_viewer(&self, asker: &Asker) -> Result<Context, Status> {
         let context = self.context()?;
         context.raft.read_as(asker, roles::permit_view).await.map_err(|refusal| from_refusal(&refusal))?;
         Ok(context)
     }
 
-    /// The node, for who may change this mount: who may not is told so before any work is done.
+    /// Returns the node's context if the caller may change this mount. This rejects other callers before any work is
+    /// done.
     async fn for_mount(&self, asker: &Asker, name: &MountName) -> Result<Context, Status> {
         let (context, key) = (self.context()?, name.key());
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Write(&key, b""))).await;
@@ -54,7 +56,7 @@ impl AdminService {
         Ok(context)
     }
 
-    /// The node, for who may do everything.
+    /// Returns the node's context if the caller is an owner.
     pub(super) async fn for_owner(&self, asker: &Asker) -> Result<Context, Status> {
         let context = self.context()?;
         let permitted = context.raft.read_as(asker, |machine, who| machine.permit(who, Access::Root)).await;
@@ -63,14 +65,14 @@ impl AdminService {
     }
 }
 
-/// The view with the catalog as applied here: the published one may lag a change just made by a moment.
+/// The cluster view with the latest locally applied catalog. The published view can lag briefly behind a change.
 pub(super) fn view_now(context: &Context) -> ClusterView {
     let catalog = context.raft.catalog();
     ClusterView { catalog, settings: context.raft.settings(), ..(*context.view.now()).clone() }
 }
 
 pub(super) fn parse(name: &str) -> Result<MountName, Status> {
-    MountName::parse(name).map_err(|reason| Status::invalid_argument(format!("{name:?} is no mount's name: {reason}")))
+    MountName::parse(name).map_err(|reason| Status::invalid_argument(format!("{name:?} is not a valid mount name: {reason}")))
 }
 
 fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
@@ -78,13 +80,13 @@ fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
     replies::mount(&view, &Logs::of(&view), name, mount)
 }
 
-/// A node by its name or id.
+/// Finds a node by name or id.
 fn find_node(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let by_name = view.catalog.members.values().find(|member| member.name == node).map(|member| member.id);
     let by_id = || view.catalog.members.keys().copied().find(|id| hex_id(*id) == node);
     by_name
         .or_else(by_id)
-        .ok_or_else(|| Status::not_found(format!("no node {node}; radioctl status shows those there are")))
+        .ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl status")))
 }
 
 #[tonic::async_trait]
@@ -182,7 +184,7 @@ impl Admin for AdminService {
         let (password, hash) = password::make()?;
         let mount = mounts::change(&context.raft, &asker, &name, |mount| {
             mount.password_hash.clone_from(&hash);
-            // Who has the old one is cut off, too.
+            // Also disconnects sources that logged in with the old password.
             mount.logins_from = u64::try_from(context.raft.catalog().revision).unwrap_or_default() + 1;
             Ok(())
         });
@@ -261,7 +263,7 @@ impl Admin for AdminService {
         let ExplainRouteRequest { ip, mount } = request.into_inner();
         let name = parse(&mount)?;
         let ip =
-            ip.parse().map_err(|_| Status::invalid_argument(format!("{ip:?} is no address, such as 203.0.113.9")))?;
+            ip.parse().map_err(|_| Status::invalid_argument(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
         mounts::get(&context.raft, &name).await?;
         Ok(Response::new(replies::route(&view_now(&context), ip, &name)))
     }

@@ -1,5 +1,5 @@
-//! The calls of the Trust service: join tokens, and the change to TLS. On the admin socket only: who makes tokens
-//! decides who owns the cluster.
+//! The Trust service: join tokens and the switch to TLS. It is served only on the admin socket, because a join token
+//! gives full control of the cluster.
 
 use autoradio_cluster::{
     caller::Asker,
@@ -22,10 +22,10 @@ use super::{
 };
 use crate::context::Context;
 
-/// How long a token lasts unless told: the time to walk to the other machine.
+/// Default lifetime of a token: enough time to get to the other machine.
 const TTL_DEFAULT_MS: u64 = 60 * 60 * 1_000;
 
-/// The service, for the node behind `context`; it refuses while there is none.
+/// The Trust service. Calls fail while the daemon has no running node.
 #[must_use]
 pub fn trust_service(context: watch::Receiver<Presence>) -> TrustServer<impl Trust> {
     TrustServer::new(Service { context })
@@ -53,8 +53,8 @@ impl Trust for Service {
         let CreateTokenRequest { ttl_ms, learner } = request.into_inner();
         let credentials = context.peers.keyring().credentials().filter(|_| context.peers.keyring().wire() == Wire::Tls);
         let credentials = credentials.ok_or_else(|| {
-            let text = "this cluster was founded without TLS, and lets in whoever asks; tokens are of use when it has \
-                 changed to TLS: radioctl cluster secure";
+            let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
+            switch to TLS: radioctl cluster secure";
             Status::failed_precondition(text)
         })?;
         let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
@@ -63,7 +63,7 @@ impl Trust for Service {
         let (id, verify_key) = (token.id(), token.verify_key());
         let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
         context.raft.propose_as(&asker, Command::Trust(create)).await.map_err(|error| from_raft(&error))?;
-        tracing::info!(token = %format_args!("{id:016x}"), learner, "made a join token");
+        tracing::info!(token = %format_args!("{id:016x}"), learner, "created a join token");
         let made = Token { verify_key, learner, made_ms: now_ms, ends_ms, state: TokenState::Open };
         Ok(Response::new(CreateTokenReply {
             token: token.reveal(),
@@ -87,11 +87,11 @@ impl Trust for Service {
     async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> Result<Response<RevokeTokenReply>, Status> {
         let context = self.context()?;
         let (asker, id) = (Asker::of(&request), request.into_inner().id);
-        // A whole token is understood, too, so that who has only that need not look for its number.
+        // The full token is accepted too, so that users need not look up its id.
         let number = u64::from_str_radix(id.trim(), 16).ok();
         let number = number.or_else(|| id.parse::<JoinToken>().ok().map(|token| token.id()));
         let number = number.ok_or_else(|| {
-            Status::invalid_argument("that is no token's number; radioctl token list shows those there are")
+            Status::invalid_argument("invalid token id; list tokens with: radioctl token list")
         })?;
         let revoke = TrustCommand::TokenRevoke { id: number, now_ms: context.peers.keyring().time().now_ms() };
         context.raft.propose_as(&asker, Command::Trust(revoke)).await.map_err(|error| from_raft(&error))?;
@@ -116,7 +116,7 @@ impl Trust for Service {
     }
 }
 
-/// What to do about a member that will not be reached by TLS by itself.
+/// Advice for a member that cannot switch to TLS without an operator's help.
 fn advice(catalog: &Catalog, member: &Member, is_silent: bool) -> Option<String> {
     let (who, id) = (membership::label(catalog, member.id), hex_id(member.id));
     if member.client_urls.is_empty() {
@@ -125,7 +125,7 @@ fn advice(catalog: &Catalog, member: &Member, is_silent: bool) -> Option<String>
         ));
     }
     is_silent.then(|| {
-        format!("{who} does not answer: start autoradio-node there, or remove it if it is gone for good: radioctl node remove {}", shell::quote(&who))
+        format!("{who} does not answer: start autoradio-node there, or remove it if it is permanently lost: radioctl node remove {}", shell::quote(&who))
     })
 }
 
@@ -147,3 +147,5 @@ fn info(id: u64, token: &Token, now_ms: u64) -> TokenInfo {
         left_ms: token.ends_ms.saturating_sub(now_ms),
     }
 }
+
+//~ is_silent>is_unreachable

@@ -1,4 +1,4 @@
-//! How many listeners and how much bandwidth a machine bears, where nobody says so.
+//! Derives the defaults of `--max-clients` and `--bwlimit` from the machine.
 
 use autoradio_runtime::{
     hardware,
@@ -7,26 +7,27 @@ use autoradio_runtime::{
 
 use super::args::Options;
 
-/// What the unit's `LimitNOFILE=` is made for.
+/// The number of listeners that the unit's `LimitNOFILE=` is sized for.
 const CLIENTS_MAX: u64 = 100_000;
-/// A listener who keeps up costs a tenth of this, and one who stalls four times as much, in the kernel's send buffer.
+/// Memory budget per listener. A listener that keeps up needs a tenth of this. A stalled one needs four times as much,
+/// in the kernel's send buffer.
 const LISTENER_BYTES: u64 = 128 << 10;
-/// The thinnest usual stream; with thicker ones `--bwlimit` is reached first.
+/// The lowest common bitrate. At higher bitrates, `--bwlimit` is reached first.
 const LISTENER_KBIT_PER_S: u64 = 32;
-/// Of a device that tells no speed: what most virtual servers have.
+/// Used when the device reports no speed. Most virtual servers have this speed.
 const ASSUMED_MBIT_PER_S: u32 = 1_000;
 
-/// What the machine has.
+/// The machine's network, memory and file descriptor resources.
 #[derive(Clone, Debug, Default)]
 pub struct Capacity {
-    /// The device that listeners are served by.
+    /// The network device that serves listeners.
     pub(super) device: Option<String>,
     speed_mbit_per_s: Option<u32>,
     memory_bytes: Option<u64>,
     files: u64,
 }
 
-/// A limit, and why it is so where no option gave it.
+/// A limit, with a log note that explains it if no option set it.
 pub(super) struct Limit {
     pub(super) value: u32,
     pub(super) note: Option<String>,
@@ -34,26 +35,26 @@ pub(super) struct Limit {
 
 impl Limit {
     fn of(option: &str, given: Option<u32>, (own, why): (u32, String)) -> Self {
-        Self { value: given.unwrap_or(own), note: given.is_none().then(|| format!("taking --{option} {own}: {why}")) }
+        Self { value: given.unwrap_or(own), note: given.is_none().then(|| format!("using --{option} {own}: {why}")) }
     }
 }
 
 impl Capacity {
-    /// Asks the system.
+    /// Reads the resources from the system.
     pub(super) fn look(options: &Options) -> Self {
         let device = options.interface.clone().or_else(hardware::default_device);
         if let Some(missing) = device.as_ref().filter(|device| hardware::sent_bytes(device).is_none()) {
-            tracing::warn!("--interface {missing}: this machine has no such device now; ip link lists them");
+            tracing::warn!("--interface {missing}: no such device; list devices with: ip link");
         }
         let speed_mbit_per_s = device.as_deref().and_then(hardware::speed_mbit_per_s);
         Self { device, speed_mbit_per_s, memory_bytes: hardware::memory_bytes(), files: open_files::hard_limit() }
     }
 
-    /// `--bwlimit`.
+    /// The effective `--bwlimit`.
     pub(super) fn bandwidth(&self, options: &Options) -> Limit {
         let own = match (&self.device, self.speed_mbit_per_s) {
             (Some(device), Some(speed)) => (speed, format!("the speed of {device} in Mbit/s")),
-            (Some(device), None) => (ASSUMED_MBIT_PER_S, format!("a guess, since {device} tells no speed")),
+            (Some(device), None) => (ASSUMED_MBIT_PER_S, format!("a guess, since {device} reports no speed")),
             (None, _) => (ASSUMED_MBIT_PER_S, "a guess, since there is no default route and no --interface".into()),
         };
         Limit::of("bwlimit", options.bwlimit, own)
@@ -64,21 +65,21 @@ impl Capacity {
         options.bwlimit.or(self.speed_mbit_per_s).is_none()
     }
 
-    /// `--max-clients`: by what is scarcest.
+    /// The effective `--max-clients`. The scarcest resource sets the default.
     pub(super) fn clients(&self, options: &Options) -> Limit {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
-        // Where files are very scarce the other ports give way, and `Places` says so.
+        // With very few file descriptors, the other ports get fewer connections, and `ConnectionLimits` reports that.
         let by_files = self.files.saturating_sub(Places::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
-        let by_memory = |bytes| (bytes / 2 / LISTENER_BYTES, format!("by half of {} MiB of memory", bytes >> 20));
-        let by_speed = format!("by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s each");
+        let by_memory = |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));
+        let by_speed = format!("limited by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s per listener");
         let bounds = [
-            Some((by_files, format!("by the limit of {} open files", self.files))),
+            Some((by_files, format!("limited by {} open files", self.files))),
             self.memory_bytes.map(by_memory),
             (mbit_per_s > 0).then_some((mbit_per_s * 1_000 / LISTENER_KBIT_PER_S, by_speed)),
         ];
         let (most, why) =
-            bounds.into_iter().flatten().fold((CLIENTS_MAX, "the most without being told".into()), Ord::min);
-        // Round, so that a kernel that keeps a few pages more for itself does not change it.
+            bounds.into_iter().flatten().fold((CLIENTS_MAX, "the largest default".into()), Ord::min);
+        // Round down, so that the default stays the same when a kernel reserves a few more pages.
         let round = if most >= 1_000 { most / 100 * 100 } else { most.max(1) };
         Limit::of("max-clients", options.max_clients, (u32::try_from(round).unwrap_or(u32::MAX), why))
     }
@@ -95,13 +96,13 @@ mod tests {
     #[test]
     fn the_scarcest_decides_and_is_named() {
         for (machine, note) in [
-            (machine(Some(100), 8, 1 << 20), "3100: by 100 Mbit/s"),
-            (machine(None, 1, 1 << 20), "4000: by half of 1024 MiB"),
-            (machine(None, 8, 4_096), "1000: by the limit of 4096 open files"),
-            (machine(Some(40_000), 64, u64::MAX), "100000: the most"),
+            (machine(Some(100), 8, 1 << 20), "3100: limited by 100 Mbit/s"),
+            (machine(None, 1, 1 << 20), "4000: limited by half of 1024 MiB"),
+            (machine(None, 8, 4_096), "1000: limited by 4096 open files"),
+            (machine(Some(40_000), 64, u64::MAX), "100000: the largest default"),
         ] {
             let said = machine.clients(&Options::default()).note.unwrap();
-            assert!(said.starts_with(&format!("taking --max-clients {note}")), "{said}");
+            assert!(said.starts_with(&format!("using --max-clients {note}")), "{said}");
         }
     }
 
@@ -121,3 +122,5 @@ mod tests {
         assert_eq!(with(None, Some(0)).value, 4_000, "0 is no limit");
     }
 }
+
+//~ look>detect said>message the_scarcest_decides_and_is_named>scarcest_resource_sets_the_limit_and_is_named what_is_given_counts>options_override_the_defaults

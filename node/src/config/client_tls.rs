@@ -1,5 +1,4 @@
-//! Where clients connect to (2379), with TLS and without: etcd's `--listen-client-urls` and the options of its
-//! certificates, and the files in `/etc/autoradio`.
+//! Resolves the addresses and TLS files of the client port (2379) from etcd's options and from `/etc/autoradio`.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -21,20 +20,20 @@ const BOTH: [Scheme; 2] = [Scheme::Http, Scheme::Https];
 /// etcd's port.
 const PORT: u16 = 2379;
 
-/// Certificates of one's own CA, used where they are found: its certificate, this node's, and the key of that one.
+/// Used automatically if present: the operator's CA certificate, this node's certificate, and its key.
 const OWN_FILES: [&str; 3] =
     ["/etc/autoradio/etcd_ca.pem", "/etc/autoradio/etcd_client.pem", "/etc/autoradio/etcd_client.key"];
 
-/// TLS of the clients' port.
+/// TLS settings of the client port.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientTls {
-    /// Where clients connect to with TLS.
+    /// Addresses that accept TLS clients.
     pub listen: Vec<SocketAddr>,
-    /// Certificate, key, and the CAs of clients; `None` for those of the cluster's own CA.
+    /// Certificate, key and client CAs. `None` uses the cluster's own CA.
     pub files: Option<TlsFiles>,
 }
 
-/// Which of the files in `/etc/autoradio` there are.
+/// The certificate files found in `/etc/autoradio`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OwnFiles {
     ca: Option<PathBuf>,
@@ -42,17 +41,17 @@ pub struct OwnFiles {
 }
 
 impl OwnFiles {
-    /// Asks the system.
+    /// Checks which of the files exist.
     pub(super) fn look() -> Self {
         let [ca, cert, key] = OWN_FILES.map(|path| Some(PathBuf::from(path)).filter(|path| path.exists()));
         if cert.is_some() != key.is_some() {
-            tracing::warn!("of {} and {} one is missing: not used", OWN_FILES[1], OWN_FILES[2]);
+            tracing::warn!("only one of {} and {} exists; ignoring it", OWN_FILES[1], OWN_FILES[2]);
         }
         Self { ca, pair: cert.zip(key) }
     }
 }
 
-/// Where clients connect to, and what they are told.
+/// The client port's listen addresses and advertised URLs.
 #[derive(Debug)]
 pub(super) struct Clients {
     pub(super) plain: Vec<SocketAddr>,
@@ -64,14 +63,14 @@ pub(super) fn resolve(options: &Options, facts: &Facts, peer_ip: IpAddr) -> Resu
     let files = files(options, &facts.own_files)?;
     let mut listen = listen_urls(LISTEN, &options.listen_client_urls, &BOTH)?;
     if listen.is_empty() {
-        // With certificates of one's own CA at hand nobody is let in without one.
+        // If the operator's CA files are present, clients need a certificate by default.
         let own = files.is_some() && facts.own_files.pair.is_some() && facts.own_files.ca.is_some();
         let scheme = if own { Scheme::Https } else { Scheme::Http };
         listen.push((scheme, SocketAddr::new(Ipv4Addr::LOCALHOST.into(), PORT)));
     }
     let of = |wanted: Scheme| listen.iter().filter(move |(scheme, _)| *scheme == wanted).map(|(_, at)| *at);
     let (plain, listen_tls): (Vec<_>, Vec<_>) = (of(Scheme::Http).collect(), of(Scheme::Https).collect());
-    // What is at hand and not asked for by an option is no reason to complain.
+    // Warn only about files named by an option, not about files that were found automatically.
     if listen_tls.is_empty() && options.cert_file.is_some() {
         tracing::warn!("--cert-file and --key-file are not used: no --listen-client-urls begins with https://");
     }
@@ -85,30 +84,30 @@ pub(super) fn resolve(options: &Options, facts: &Facts, peer_ip: IpAddr) -> Resu
     Ok(Clients { plain, tls: ClientTls { listen: listen_tls, files }, advertised })
 }
 
-/// “All addresses” is none that a client could connect to.
+/// Replaces a wildcard address, which clients cannot connect to, with the peer address.
 fn told(at: SocketAddr, peer_ip: IpAddr) -> SocketAddr {
     if at.ip().is_unspecified() { SocketAddr::new(peer_ip, at.port()) } else { at }
 }
 
-/// The files as the options name them, or as they are found.
+/// The TLS files named by the options, or else those found in `/etc/autoradio`.
 fn files(options: &Options, own: &OwnFiles) -> Result<Option<TlsFiles>, ConfigError> {
     let shown = |path: &Path| path.display().to_string();
     let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
     let pair = match (given(&options.cert_file), given(&options.key_file)) {
         (Some(cert), Some(key)) => Some((cert, key)),
-        (Some(cert), None) => return Err(wrong("cert-file", &shown(&cert), "it needs its key: give --key-file too")),
+        (Some(cert), None) => return Err(wrong("cert-file", &shown(&cert), "--key-file is also required")),
         (None, Some(key)) => {
-            return Err(wrong("key-file", &shown(&key), "it needs its certificate: give --cert-file too"));
+            return Err(wrong("key-file", &shown(&key), "--cert-file is also required"));
         }
         (None, None) => own.pair.clone(),
     };
     let trusted_ca = given(&options.trusted_ca_file).or_else(|| own.ca.clone());
     if options.client_cert_auth && trusted_ca.is_none() {
-        let reason = "it must be known whose certificates are good: give --trusted-ca-file";
+        let reason = "--trusted-ca-file is required to verify client certificates";
         return Err(wrong("client-cert-auth", "true", reason));
     }
     if let (Some(ca), None) = (&options.trusted_ca_file, &pair) {
-        let reason = "clients show certificates over TLS only, which needs --cert-file and --key-file";
+        let reason = "client certificates need TLS: also set --cert-file and --key-file";
         return Err(wrong("trusted-ca-file", &shown(ca), reason));
     }
     Ok(pair.map(|(cert, key)| TlsFiles { cert, key, trusted_ca }))
@@ -117,3 +116,5 @@ fn files(options: &Options, own: &OwnFiles) -> Result<Option<TlsFiles>, ConfigEr
 #[cfg(test)]
 #[path = "client_tls_tests.rs"]
 mod tests;
+
+//~ look>detect told>advertised_address

@@ -64,7 +64,7 @@ fn files_that_are_at_hand_are_used_and_nobody_is_let_in_without_a_certificate() 
     let files = given.unwrap().tls.files.unwrap();
     assert_eq!((files.cert, files.trusted_ca), ("/c".into(), Some("/own/ca".into())));
     let plain = resolved(|options| listen(options, &["http://127.0.0.1:1"]), own()).unwrap();
-    assert_eq!(plain.tls, ClientTls::default(), "by the administrator's word");
+    assert_eq!(plain.tls, ClientTls::default(), "an explicit http:// URL disables TLS");
 }
 
 #[test]
@@ -79,22 +79,24 @@ fn what_does_not_go_together_is_refused_in_clear_words() {
     let error = |change: &dyn Fn(&mut Options)| resolved(change, none()).unwrap_err();
     insta::assert_snapshot!(
         error(&|options| options.cert_file = Some("/c".into())),
-        @r#"--cert-file "/c": it needs its key: give --key-file too"#
+        @r#"--cert-file "/c": --key-file is also required"#
     );
     insta::assert_snapshot!(
         error(&|options| options.key_file = Some("/k".into())),
-        @r#"--key-file "/k": it needs its certificate: give --cert-file too"#
+        @r#"--key-file "/k": --cert-file is also required"#
     );
     insta::assert_snapshot!(
         error(&|options| options.client_cert_auth = true),
-        @r#"--client-cert-auth "true": it must be known whose certificates are good: give --trusted-ca-file"#
+        @r#"--client-cert-auth "true": --trusted-ca-file is required to verify client certificates"#
     );
     insta::assert_snapshot!(
         error(&|options| options.trusted_ca_file = Some("/ca".into())),
-        @r#"--trusted-ca-file "/ca": clients show certificates over TLS only, which needs --cert-file and --key-file"#
+        @r#"--trusted-ca-file "/ca": client certificates need TLS: also set --cert-file and --key-file"#
     );
     insta::assert_snapshot!(
         error(&|options| listen(options, &["https://host:2379"])),
         @r#"--listen-client-urls "https://host:2379": give https://ADDR:PORT with an address of this machine"#
     );
 }
+
+//~ schemes_are_told_apart_and_all_addresses_are_told_as_one>urls_are_split_by_scheme_and_wildcards_advertise_the_peer_ip files_that_are_at_hand_are_used_and_nobody_is_let_in_without_a_certificate>detected_files_are_used_and_require_client_certificates without_files_it_is_the_clusters_ca>cluster_ca_is_used_without_files what_does_not_go_together_is_refused_in_clear_words>inconsistent_options_are_rejected

@@ -1,7 +1,7 @@
-//! Options from the environment, put behind those of the command line.
+//! Appends options from the environment to the command line.
 //!
-//! Done here and not by clap, since etcd's options have two names, an empty variable means none (as in
-//! `/etc/default` files), and all of it can be tested without a process.
+//! clap's own support is not used: etcd's options have two variable names, and an empty variable counts as unset (as in
+//! `/etc/default` files). This way it can also be tested without starting a process.
 
 use clap::CommandFactory;
 
@@ -33,14 +33,14 @@ const ETCD: [&str; 19] = [
 /// Subcommands that take options.
 const WITH_OPTIONS: [&str; 3] = ["run", "init", "join"];
 
-/// Whether a command line is one that options are added to. Help is also for those whose files are wrong.
+/// Whether options are added to this command line. `--help` gets none, so that it works even with invalid files.
 pub(super) fn takes_options(arguments: &[String]) -> bool {
     arguments.get(1).is_some_and(|word| WITH_OPTIONS.contains(&word.as_str()))
         && !arguments.iter().any(|word| word == "--help" || word == "-h")
 }
 
-/// The command line with what the environment says of options that it does not name. A flag beats the environment,
-/// `AUTORADIO_*` beats `ETCD_*`; empty variables are none.
+/// Appends the options that the environment sets and the command line does not. `AUTORADIO_*` takes precedence over
+/// `ETCD_*`. Empty variables count as unset.
 #[must_use]
 pub fn with_environment(arguments: Vec<String>, variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let Some(command) = arguments.get(1).filter(|_| takes_options(&arguments)) else {
@@ -69,7 +69,7 @@ pub fn with_environment(arguments: Vec<String>, variable: impl Fn(&str) -> Optio
     all
 }
 
-/// The earlier system's `/etc/default/autoradio` has `DOMAIN="--domain=example.com"`.
+/// The original autoradio writes `DOMAIN="--domain=example.com"` in `/etc/default/autoradio`.
 fn bare_domain(value: &str) -> String {
     value.trim().trim_start_matches("--domain").trim_start_matches(['=', ' ']).to_owned()
 }
@@ -113,3 +113,5 @@ mod tests {
         }
     }
 }
+
+//~ a_flag_beats_ours_beats_etcds>flag_overrides_autoradio_variable_overrides_etcd_variable only_etcds_own_are_read_as_etcds>only_etcd_options_have_etcd_variables empty_is_none_and_other_commands_take_nothing>empty_variables_and_other_commands_add_nothing the_earlier_systems_domain_variable_is_understood>legacy_domain_variable_is_accepted

@@ -1,29 +1,29 @@
-//! `/etc/default/autoradio` and `/etc/default/etcd`: read here and not by systemd, so that a daemon that runs
-//! can read them again. The form is that of systemd.exec(5): `KEY=value` lines, no shell.
+//! Parses `/etc/default/autoradio` and `/etc/default/etcd`. The daemon reads them instead of systemd, so that it can
+//! reload them while running. The format is that of systemd.exec(5): `KEY=value` lines, no shell.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
 use autoradio_runtime::input;
 
-/// Names the files to read instead, with colons between them; `none` for none.
+/// Variable with a colon-separated list of files to read instead, or `none`.
 const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
 
-/// The first that has a variable is believed.
+/// The first file that sets a variable wins.
 const FILES: &str = "/etc/default/autoradio:/etc/default/etcd";
 
 /// A file of a few dozen options is far smaller.
 pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// What the files say.
+/// The variables set in the environment files.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct EnvironmentFiles {
     values: BTreeMap<String, String>,
-    /// What could not be read or understood, for the person who wrote it.
+    /// Warnings about unreadable files and invalid lines.
     pub complaints: Vec<String>,
 }
 
 impl EnvironmentFiles {
-    /// Reads the usual files, or those that `AUTORADIO_ENVIRONMENT_FILES` names. One that is not there says nothing.
+    /// Reads the default files, or those named by `AUTORADIO_ENVIRONMENT_FILES`. Missing files are skipped.
     #[must_use]
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
         let list = variable(OVERRIDE).unwrap_or_else(|| FILES.to_owned());
@@ -34,7 +34,7 @@ impl EnvironmentFiles {
         all
     }
 
-    /// What the files say of a variable.
+    /// Returns a variable's value, if a file sets it.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<String> {
         self.values.get(name).cloned()
@@ -43,13 +43,13 @@ impl EnvironmentFiles {
     fn add(&mut self, path: &std::path::Path) {
         let text = match input::read_text(path, FILE_BYTES_MAX) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
-            Err(error) => return self.complaints.push(format!("{} is not read: {error}", path.display())),
+            Err(error) => return self.complaints.push(format!("cannot read {}: {error}", path.display())),
             Ok(text) => text,
         };
         let mut own = BTreeMap::new();
         for (number, line) in lines(&text) {
             match assignment(&line) {
-                // Within a file the last is believed, as by systemd.
+                // Within a file the last assignment wins, as in systemd.
                 Ok(Some((name, value))) => drop(own.insert(name, value)),
                 Ok(None) => {}
                 Err(reason) => self.complaints.push(format!("{}:{number}: {reason}", path.display())),
@@ -61,7 +61,7 @@ impl EnvironmentFiles {
     }
 }
 
-/// Lines with their numbers from 1; a backslash at a line's end joins the next to it.
+/// Splits text into lines numbered from 1. A trailing backslash continues a line.
 fn lines(text: &str) -> Vec<(usize, String)> {
     let mut whole: Vec<(usize, String)> = Vec::new();
     let mut open = false;
@@ -80,18 +80,18 @@ fn lines(text: &str) -> Vec<(usize, String)> {
     whole
 }
 
-/// Name and value of a line; `None` for an empty one or a comment.
+/// Parses a line into name and value. Returns `None` for a blank line or a comment.
 fn assignment(line: &str) -> Result<Option<(String, String)>, String> {
     let line = line.trim();
     if line.is_empty() || line.starts_with(['#', ';']) {
         return Ok(None);
     }
-    let Some((name, value)) = line.split_once('=') else { return Err("no NAME=value".into()) };
+    let Some((name, value)) = line.split_once('=') else { return Err("expected NAME=value".into()) };
     // People copy these files from shells and from etcdctl's output.
     let name = name.trim_end().strip_prefix("export ").unwrap_or(name).trim();
     let fit = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(fit) {
-        return Err(format!("{name:?} is no variable's name"));
+        return Err(format!("{name:?} is not a valid variable name"));
     }
     Ok(Some((name.to_owned(), unquoted(value.trim())?)))
 }
@@ -106,7 +106,7 @@ fn unquoted(value: &str) -> Result<String, String> {
             (None, '"' | '\'') => quote = Some(c),
             (Some(open), _) if c == open => quote = None,
             (Some('\''), _) => out.push(c),
-            // Within double quotes a backslash only hides what would else mean something, as in a shell.
+            // Within double quotes, a backslash escapes only special characters, as in a shell.
             (Some(_), '\\') => match chars.next() {
                 Some(hidden @ ('"' | '\\' | '$' | '`')) => out.push(hidden),
                 Some(other) => out.extend(['\\', other]),
@@ -140,7 +140,7 @@ mod tests {
         );
         assert_eq!(value(r#"A="a \"b\" \\ \x $HOME""#), r#"a "b" \ \x $HOME"#);
         assert_eq!(value(r"A=a\ b"), "a b");
-        assert_eq!(value("A=a#b"), "a#b", "a hash within a value is no comment");
+        assert_eq!(value("A=a#b"), "a#b", "a hash inside a value does not start a comment");
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
             (files.get("A").as_deref(), files.get("B").as_deref(), files.get("C")),
             (Some("2"), Some("4"), None)
         );
-        assert_eq!(files.complaints, [format!("{}:3: no NAME=value", first.display())]);
+        assert_eq!(files.complaints, [format!("{}:3: expected NAME=value", first.display())]);
         let none = EnvironmentFiles::read(|_| Some("none".into()));
         assert_eq!(none, EnvironmentFiles::default());
     }
@@ -186,3 +186,5 @@ mod tests {
         assert_eq!(files.complaints.len(), 2, "{:?}", files.complaints);
     }
 }
+
+//~ complaints>warnings goes_on>continues fit>is_name_char hidden>escaped what_is_no_assignment_is_left_out_or_complained_of>comments_are_skipped_and_invalid_lines_rejected the_first_file_and_in_it_the_last_line_is_believed>first_file_and_last_assignment_win a_file_that_is_too_large_or_a_folder_is_complained_of>oversized_file_or_directory_causes_a_warning

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Config;
 
-/// A node that listens nowhere.
+/// The configuration of a node without listening sockets.
 pub(crate) fn config() -> Config {
     Config {
         name: "host2".into(),

@@ -1,4 +1,4 @@
-//! What the machine says of itself, for options that were not given.
+//! Detects the host's name, addresses and resources, which supply the defaults of options.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
@@ -20,42 +20,41 @@ use super::{
     host_name::{look_up, public_addresses},
 };
 
-/// Addresses that stand for “elsewhere”; nothing is ever sent to them (RFC 5737, RFC 3849).
+/// Documentation addresses (RFC 5737, RFC 3849) used to look up the default route. Nothing is sent to them.
 const ELSEWHERE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
-/// How long a machine that is starting is given to get an address: by DHCP it takes a few seconds.
+/// How long to wait for an address at boot. DHCP takes a few seconds.
 const NETWORK_PATIENCE: Duration = Duration::from_secs(30);
 
-/// How often it is looked at meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// What the machine says of itself.
+/// The detected properties of the host.
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
     /// The host name.
     pub host_name: String,
-    /// Addresses that the host name stands for, without loopback ones.
+    /// Addresses that the host name resolves to, except loopback addresses.
     pub host_ips: Vec<IpAddr>,
-    /// Addresses that packets to elsewhere leave from, on `--interface` where one is given.
+    /// Source addresses of the default route, on `--interface` if that is set.
     pub route_ips: Vec<IpAddr>,
-    /// Those of its addresses that a socket can be bound to (others are translated by a router).
+    /// The addresses that a socket can bind to. The others belong to a NAT router.
     pub local_ips: Vec<IpAddr>,
-    /// Whether there is IPv6.
+    /// Whether IPv6 is available.
     pub ipv6: bool,
-    /// Certificates and keys where they have always been looked for.
+    /// Certificates and keys found in `/etc/autoradio`.
     pub own_files: OwnFiles,
     /// How many files this process may open.
     pub open_files: u64,
-    /// Its memory, and its network device.
+    /// Memory and network device.
     pub capacity: Capacity,
-    /// Where systemd listens for this process.
+    /// Addresses of the sockets passed by systemd socket activation.
     pub activated: Vec<SocketAddr>,
 }
 
 impl Facts {
-    /// As [`Facts::gather`], for a node that is started with its machine: its network may come a moment later, and what the node
-    /// is to say of itself and to listen at is decided once.
+    /// Like [`Facts::gather`], but waits for the network. At boot it may come up late, and the node chooses its
+    /// advertised and listen addresses only once.
     #[must_use]
     pub fn gather_at_boot(options: &Options) -> Self {
         let deadline = Instant::now() + NETWORK_PATIENCE;
@@ -68,23 +67,23 @@ impl Facts {
             if !told {
                 told = true;
                 tracing::info!(
-                    "this machine has no address yet; waiting for its network, for {NETWORK_PATIENCE:?} at most"
+                    "this machine has no address yet; waiting up to {NETWORK_PATIENCE:?} for the network"
                 );
             }
             thread::sleep(LOOK_EVERY);
         }
     }
 
-    /// Asks the system, once, before the node starts: may wait for the resolver, for some seconds.
+    /// Queries the system before the node starts. May block for a few seconds on the resolver.
     #[must_use]
     pub fn gather(options: &Options) -> Self {
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        // Where it is said, no name server has to be asked.
+        // With `--public-ip`, no DNS lookup is needed.
         let mut host_ips = if options.public_ip.is_empty() { look_up(&host_name) } else { Vec::new() };
         let route_ips: Vec<IpAddr> =
             ELSEWHERE.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
         if options.public_ip.is_empty() && route_ips.iter().any(|ip| is_private(*ip)) {
-            // Perhaps behind a router that translates addresses.
+            // The host may be behind NAT.
             let public = public_addresses(&host_name, &host_ips, &options.data_dir);
             host_ips.retain(|ip| is_private(*ip));
             host_ips.extend(public);
@@ -93,7 +92,7 @@ impl Facts {
         let is_here = |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_ok();
         let mut local_ips: Vec<IpAddr> = candidates.copied().filter(is_here).collect();
         if local_ips.is_empty() && !options.public_ip.is_empty() {
-            // Behind a router, in a network that leads nowhere else.
+            // The host is behind NAT, on a network without a default route.
             local_ips = look_up(&host_name).into_iter().filter(is_here).collect();
         }
         local_ips.sort();
@@ -115,7 +114,7 @@ impl Facts {
     }
 }
 
-/// The address that packets to `to` leave from.
+/// The source address of packets sent to `to`.
 fn route_to(to: IpAddr, interface: Option<&str>) -> Option<IpAddr> {
     let to = SocketAddr::new(to, 53);
     let socket = Socket::new(Domain::for_address(to), Type::DGRAM, None).ok()?;
@@ -128,3 +127,5 @@ fn route_to(to: IpAddr, interface: Option<&str>) -> Option<IpAddr> {
     let usable = !from.is_loopback() && !from.is_unspecified();
     usable.then_some(from)
 }
+
+//~ Facts>HostFacts ELSEWHERE>ROUTE_PROBES NETWORK_PATIENCE>NETWORK_TIMEOUT LOOK_EVERY>POLL_INTERVAL told>logged is_here>is_local

@@ -1,4 +1,4 @@
-//! The addresses that this machine's full name (`hostname -f`) stands for.
+//! Resolves this machine's fully qualified name (`hostname -f`).
 
 use std::{
     fs,
@@ -14,10 +14,10 @@ use std::{
 
 use autoradio_placement::own_address::is_private;
 
-/// How long a name may be looked up: a name server that does not answer would take half a minute.
+/// Timeout for a lookup. An unresponsive name server would otherwise take 30 seconds.
 const RESOLVER_LIMIT: Duration = Duration::from_secs(5);
 
-/// In the data folder: the host name, and the public addresses that it had last.
+/// File in the data directory that caches the host name and its last known public addresses.
 const REMEMBERED: &str = "public-addresses";
 
 /// The addresses of a name, without loopback ones.
@@ -25,8 +25,8 @@ pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
     ask(name, |name| (name, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect())
 }
 
-/// The public addresses that DNS has for the machine, whatever `/etc/hosts` says: Debian puts 127.0.1.1 there, and clouds the
-/// private address. Where DNS has none, as it may seem while the machine boots, those that it had last.
+/// The machine's public addresses according to DNS. `/etc/hosts` is bypassed, because Debian puts 127.0.1.1 there and
+/// clouds put the private address. If DNS returns nothing, as can happen during boot, the cached addresses are used.
 pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) -> Vec<IpAddr> {
     let public = |ips: &[IpAddr]| ips.iter().copied().filter(|ip| !is_private(*ip)).collect::<Vec<_>>();
     let found = if public(known).is_empty() { ask(name, in_dns) } else { known.to_vec() };
@@ -38,12 +38,12 @@ pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) ->
     if found != before
         && let Err(error) = remember(name, &found, data_dir)
     {
-        tracing::debug!(%error, "the host name's addresses are not remembered");
+        tracing::debug!(%error, "cannot cache the host name's addresses");
     }
     found
 }
 
-/// By getent(1): no call of the C library passes `/etc/hosts` by.
+/// Uses getent(1), because no C library call bypasses `/etc/hosts`.
 fn in_dns(name: &str) -> Vec<IpAddr> {
     let getent = |arguments: &[&str]| match Command::new("getent").args(arguments).output() {
         Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),
@@ -52,7 +52,7 @@ fn in_dns(name: &str) -> Vec<IpAddr> {
             String::new()
         }
     };
-    // ADDRESS STREAM FULL-NAME. What is not in the file was asked of DNS before.
+    // The output is `ADDRESS STREAM FULL-NAME`. A name missing from `/etc/hosts` was already looked up in DNS.
     let entry = getent(&["--service=files", "ahosts", "--", name]);
     let Some(full) = entry.split_whitespace().nth(2).filter(|full| full.contains('.')) else { return Vec::new() };
     getent(&["--service=dns", "ahosts", "--", full]).split_whitespace().filter_map(|word| word.parse().ok()).collect()
@@ -61,10 +61,10 @@ fn in_dns(name: &str) -> Vec<IpAddr> {
 fn ask(name: &str, resolver: fn(&str) -> Vec<IpAddr>) -> Vec<IpAddr> {
     let (tell, told) = mpsc::channel();
     let asked = name.to_owned();
-    // It cannot be given up; the thread ends when the resolver does.
+    // A lookup cannot be cancelled. The thread exits when the resolver returns.
     thread::spawn(move || tell.send(resolver(&asked)));
     let mut ips = told.recv_timeout(RESOLVER_LIMIT).unwrap_or_else(|_| {
-        tracing::warn!("the name server does not answer who {name} is; --public-ip spares the question");
+        tracing::warn!("the DNS lookup of {name} timed out; set --public-ip to skip it");
         Vec::new()
     });
     ips.retain(|ip| !ip.is_loopback() && !matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local()));
@@ -80,7 +80,7 @@ fn recall(name: &str, data_dir: &Path) -> Vec<IpAddr> {
 
 fn remember(name: &str, ips: &[IpAddr], data_dir: &Path) -> io::Result<()> {
     let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
-    // Root may write it, by `init`, and the service reads it.
+    // Root may write the file during `init`, and the service user must be able to read it.
     file.as_file().set_permissions(fs::Permissions::from_mode(0o644))?;
     writeln!(file, "{name}")?;
     ips.iter().try_for_each(|ip| writeln!(file, "{ip}"))?;
@@ -100,3 +100,5 @@ mod tests {
         assert!(public_addresses("b.invalid", &[], dir.path()).is_empty());
     }
 }
+
+//~ RESOLVER_LIMIT>RESOLVER_TIMEOUT REMEMBERED>CACHE_FILE ask>resolve_with_timeout tell>sender told>receiver recall>read_cache remember>write_cache

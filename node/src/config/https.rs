@@ -1,4 +1,4 @@
-//! Where this node serves HTTPS, and with whose certificate.
+//! Resolves the HTTPS listen addresses and certificate files.
 
 use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf};
 
@@ -15,9 +15,9 @@ const PORT: u16 = 443;
 /// HTTPS on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Https {
-    /// Where, once there is a certificate.
+    /// Addresses to listen on once a certificate exists.
     pub listen: Vec<SocketAddr>,
-    /// Its own certificate; `None` for the cluster's, by ACME.
+    /// The operator's certificate. `None` uses the cluster's ACME certificate.
     pub files: Option<TlsFiles>,
 }
 
@@ -30,9 +30,9 @@ pub(super) fn resolve(options: &Options, facts: &Facts, http: &[SocketAddr]) -> 
     let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
     let files = match (given(&options.https_cert_file), given(&options.https_key_file)) {
         (Some(cert), Some(key)) => Some(TlsFiles { cert, key, trusted_ca: None }),
-        (Some(_), None) => return Err(wrong("https-cert-file", "", "it needs its key: give --https-key-file too")),
+        (Some(_), None) => return Err(wrong("https-cert-file", "", "--https-key-file is also required")),
         (None, Some(_)) => {
-            return Err(wrong("https-key-file", "", "it needs its certificate: give --https-cert-file too"));
+            return Err(wrong("https-key-file", "", "--https-cert-file is also required"));
         }
         (None, None) => None,
     };

@@ -1,5 +1,5 @@
-//! `--initial-cluster`, and who this node is in it. The refusals are etcd's (`VerifyBootstrap` and its like in its
-//! `etcdserver/config.go`), with what would be right added.
+//! Parses `--initial-cluster` and finds this node in it. The errors use etcd's wording (see `VerifyBootstrap` in its
+//! `etcdserver/config.go`), followed by a hint.
 
 use super::{
     ConfigError, Facts,
@@ -10,8 +10,8 @@ use super::{
 
 const OPTION: &str = "initial-cluster";
 
-/// Name and peer URL of each member. The name is empty for one that was added and has not started, as in the list that
-/// `etcdctl member add` prints for the next.
+/// Parses each member's name and peer URL. The name is empty for a member that was added but has not started, as in the
+/// output of `etcdctl member add`.
 pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, ConfigError> {
     let mut list: Vec<(String, String)> = Vec::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
@@ -25,8 +25,8 @@ pub(super) fn initial_cluster(text: &str) -> Result<Vec<(String, String)>, Confi
     Ok(list)
 }
 
-/// This node's name and peer URLs: as given, or as the list has them (etcd's environment files often have no
-/// `ETCD_NAME`: the peer URL tells), or the host's name and the default URL.
+/// Determines this node's name and peer URLs: from the options, else from the list, else from the host name and the
+/// default URL. etcd environment files often lack `ETCD_NAME`, so the peer URL identifies the entry.
 pub(super) fn own(
     options: &Options,
     facts: &Facts,
@@ -45,7 +45,7 @@ pub(super) fn own(
     }
     let by_name = list.iter().find(|(known, _)| *known == name);
     let urls = match (by_name, by_url) {
-        // Its own entry, or one that has no name yet.
+        // This node's entry, or an entry that has no name yet.
         (Some((_, url)), _) if known_urls.contains(url) => known_urls.clone(),
         (None, Some((unnamed, _))) if unnamed.is_empty() => known_urls.clone(),
         (None, None) if list.is_empty() => known_urls.clone(),
@@ -70,3 +70,5 @@ pub(super) fn own(
 #[cfg(test)]
 #[path = "initial_cluster_tests.rs"]
 mod tests;
+
+//~ own>find_self

@@ -52,3 +52,5 @@ fn what_does_not_fit_is_refused_in_etcds_words() {
         "--initial-cluster has http://host1:2380 but missing from --initial-advertise-peer-urls=http://host9:2380";
     assert!(moved.contains(etcds), "{moved}");
 }
+
+//~ the_peer_url_tells_the_name>peer_url_determines_the_name what_does_not_fit_is_refused_in_etcds_words>mismatches_are_rejected_in_etcd_wording stranger>unlisted

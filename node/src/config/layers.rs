@@ -1,4 +1,4 @@
-//! Where options come from, the strongest first: flags, the environment, the files in `/etc/default`, `autoradio.toml`.
+//! Merges the sources of options. In order of precedence: flags, the environment, `/etc/default`, `autoradio.toml`.
 
 use std::path::Path;
 
@@ -11,26 +11,26 @@ use super::{
     raft_timing, resolve, toml_file, with_environment,
 };
 
-/// Names another file than [`FILE`].
+/// Variable that names a file to read instead of [`FILE`].
 const OVERRIDE: &str = "AUTORADIO_CONFIG_FILE";
 const FILE: &str = "/etc/autoradio/autoradio.toml";
 
-/// The command line with all that the environment and the files add to it.
+/// The command line, extended by the options from the environment and the files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layers {
-    /// As if all had been typed.
+    /// All options as command-line arguments.
     pub words: Vec<String>,
-    /// How many of them were.
+    /// How many of `words` came from the real command line.
     typed: usize,
-    /// Lines of the files that were passed over, for who wrote them.
+    /// Warnings about ignored lines in the files.
     pub complaints: Vec<String>,
 }
 
 impl Layers {
-    /// This process' own, with the files as they are now.
+    /// Reads this process's arguments and environment, and the current files.
     ///
     /// # Errors
-    /// What is wrong with `autoradio.toml`.
+    /// `autoradio.toml` is unreadable or invalid.
     pub fn read() -> Result<Self, String> {
         let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
         Self::of(typed, |name| std::env::var(name).ok())
@@ -42,9 +42,10 @@ impl Layers {
             return Ok(Self { words: typed, typed: count, complaints: Vec::new() });
         }
         let files = EnvironmentFiles::read(&variable);
-        // The folder that /etc/default/etcd names is etcd's own, and closed to a service that was given one.
+        // The directory named in /etc/default/etcd belongs to etcd. A service with its own state directory cannot
+        // access it.
         let is_foreign = |name: &str| name == "ETCD_DATA_DIR" && variable("STATE_DIRECTORY").is_some();
-        // A variable that is set to nothing says “none”, whatever these files say.
+        // A variable that is set but empty also hides the value in these files.
         let lookup = |name: &str| variable(name).or(files.get(name).filter(|_| !is_foreign(name)));
         let timing_complaint = raft_timing::etcd_complaint(lookup);
         let is_ignored = |name: &str| timing_complaint.is_some() && raft_timing::ETCD_VARIABLES.contains(&name);
@@ -57,7 +58,7 @@ impl Layers {
         })
     }
 
-    /// The value of an option that was not typed.
+    /// The value of an option that came from the environment or a file.
     #[must_use]
     pub fn added(&self, option: &str) -> Option<&str> {
         let flag = format!("--{option}=");
@@ -65,15 +66,15 @@ impl Layers {
     }
 }
 
-/// The configuration that `autoradio-node run` would have if it were started now. May wait for the resolver.
+/// The configuration that `autoradio-node run` would have if it started now. May block on the resolver.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The configuration is invalid.
 pub fn read_again() -> Result<Config, String> {
     let cli = Cli::try_parse_from(Layers::read()?.words);
     match cli.map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?.command {
         CliCommand::Run(options) => resolve(&options, &Facts::gather(&options)).map_err(|error| error.to_string()),
-        _ => Err("only autoradio-node run reads its files again".into()),
+        _ => Err("only autoradio-node run can reload its configuration".into()),
     }
 }
 
@@ -119,3 +120,5 @@ mod tests {
         assert!(words("x run").is_err() && words("x run --help").is_ok() && words("x version").is_ok());
     }
 }
+
+//~ read_again>reload complaints>warnings flags_beat_the_environment_and_that_the_file>flags_override_environment_which_overrides_the_file

@@ -1,4 +1,4 @@
-//! A node's configuration, whole and checked; made from arguments and environment by `args`, or by hand in tests.
+//! A node's validated configuration. It is built from arguments, environment and files, or directly in tests.
 
 pub mod args;
 mod capacity;
@@ -43,40 +43,40 @@ use autoradio_runtime::open_files::Places;
 /// etcd's `--initial-cluster-state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClusterState {
-    /// A new cluster, unless one of the members listed answers for a cluster that lives.
+    /// Create a cluster, unless a listed member already belongs to a running one.
     #[default]
     New,
-    /// Join one that exists.
+    /// Join an existing cluster.
     Existing,
 }
 
-/// What a node found out by itself.
+/// Values that the node detected itself.
 #[derive(Clone, Debug, Default)]
 pub struct Detected {
     /// The network device whose bandwidth is measured.
     pub device: Option<String>,
     /// Whether neither `--bwlimit` nor the device gave the bandwidth.
     pub bwlimit_is_guess: bool,
-    /// What was taken for options that nobody gave, and why.
+    /// Log notes that explain the detected defaults.
     pub notes: Vec<String>,
 }
 
-/// Everything a node is told.
+/// The complete configuration of a node.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The node's name; the host name by default.
     pub name: String,
-    /// Folder of log, snapshots and identity.
+    /// Directory for the Raft log, snapshots and node identity.
     pub data_dir: PathBuf,
-    /// What was said of settings that all nodes share: the cluster's word counts where there is one.
+    /// Cluster-wide settings given as options. Values stored in the cluster take precedence.
     pub given: Settings,
-    /// Where peers connect to (2380).
+    /// Listen addresses for peers (port 2380).
     pub peer_listen: Vec<SocketAddr>,
-    /// Where etcd's clients and `radioctl --server` connect to without TLS (2379).
+    /// Listen addresses without TLS for etcd clients and `radioctl --server` (port 2379).
     pub client_listen: Vec<SocketAddr>,
-    /// What peers are told: `http://host:2380`.
+    /// URLs advertised to peers, such as `http://host:2380`.
     pub peer_urls: Vec<String>,
-    /// What clients are told: `http://host:2379`, or `https://`.
+    /// URLs advertised to clients, such as `http://host:2379`.
     pub client_urls: Vec<String>,
     /// etcd's `--initial-cluster`: name and peer URL.
     pub initial_cluster: Vec<(String, String)>,
@@ -84,49 +84,49 @@ pub struct Config {
     pub initial_cluster_state: ClusterState,
     /// etcd's `--initial-cluster-token`.
     pub initial_cluster_token: String,
-    /// etcd's `--auth-token-ttl`: a token ends when it was not used for so long.
+    /// etcd's `--auth-token-ttl`: a token expires after being unused for this long.
     pub auth_token_ttl: Duration,
-    /// HTTP fronts (80).
+    /// Listen addresses of the HTTP server (port 80).
     pub http_listen: Vec<SocketAddr>,
-    /// The same by TLS (443).
+    /// HTTPS addresses (port 443) and certificate files.
     pub https: Https,
-    /// DNS, UDP and TCP (53), as long as the cluster has a domain; empty for never.
+    /// Listen addresses for DNS over UDP and TCP (port 53), used while the cluster has a domain. Empty disables DNS.
     pub dns_listen: Vec<SocketAddr>,
-    /// Its answers a second over UDP for each network of clients (200); 0 for no limit.
+    /// UDP DNS responses per second for each client network (default 200). 0 disables the limit.
     pub dns_rate_limit_per_s: u32,
     /// The local Icecast.
     pub icecast: ProgramMode,
-    /// Its address and port (8000).
+    /// Listen address of the local Icecast (port 8000).
     pub icecast_listen: SocketAddr,
-    /// Whether the front serves `/PATH` itself; else it redirects to an Icecast.
+    /// Whether the HTTP server serves `/PATH` itself. Otherwise it redirects to Icecast.
     pub icecast_proxy: bool,
     /// liquidsoap, for transcoding mounts.
     pub liquidsoap: ProgramMode,
-    /// radioctl's socket; `None` for none.
+    /// Path of the admin socket for radioctl. `None` disables the socket.
     pub admin_socket: Option<PathBuf>,
-    /// Addresses that DNS gives for this node.
+    /// Addresses published in DNS for this node.
     pub public_ips: Vec<IpAddr>,
-    /// At most so many listeners, or fewer where the system grants fewer open files.
+    /// Maximum number of listeners, reduced if the system allows too few open files.
     pub max_clients: u32,
-    /// Reverse proxies whose word on their clients counts.
+    /// Proxies whose forwarding headers are trusted.
     pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
-    /// How many connections of each kind there may be.
+    /// Connection limits for each kind of connection.
     pub places: Places,
     /// Bandwidth in Mbit/s.
     pub bwlimit_mbit_per_s: u32,
-    /// What the node found out by itself.
+    /// Values that the node detected itself.
     pub detected: Detected,
     /// The interval of the leader's heartbeat (100 ms).
     pub heartbeat: Duration,
-    /// Election timeout, least and most, on a LAN (500 to 800 ms).
+    /// Minimum and maximum election timeout on a LAN (500 to 800 ms).
     pub election: (Duration, Duration),
-    /// The newest feature level that this node follows: what its version knows, unless a test says otherwise.
+    /// The newest feature level that this node supports. Only tests lower it.
     pub level: Level,
-    /// What is kept, and how much of it.
+    /// Storage quota, compaction and nightly snapshots.
     pub keeping: Keeping,
-    /// Whom it tells of its work.
+    /// statsd and the access log.
     pub reporting: Reporting,
-    /// TLS where etcd's clients and `radioctl --server` connect to.
+    /// TLS settings of the client port.
     pub client_tls: ClientTls,
 }
 
@@ -172,7 +172,7 @@ impl Config {
         }
     }
 
-    /// What etcd's clients meet of it.
+    /// The settings of the etcd API.
     #[must_use]
     pub fn etcd(&self) -> autoradio_etcd::Config {
         autoradio_etcd::Config {
@@ -183,7 +183,7 @@ impl Config {
         }
     }
 
-    /// What the node says of itself in the member list.
+    /// This node's entry in the member list.
     #[must_use]
     pub fn entry(&self) -> Entry {
         let icecast_port = if self.icecast == ProgramMode::Off { 0 } else { self.icecast_listen.port() };
@@ -202,3 +202,5 @@ impl Config {
         }
     }
 }
+
+//~ Detected>DetectedValues

@@ -20,7 +20,7 @@ pub(super) const ETCD_VARIABLES: [&str; 2] = ["ETCD_HEARTBEAT_INTERVAL", "ETCD_E
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RaftTiming {
     pub(super) heartbeat: Duration,
-    /// At least and at most.
+    /// Minimum and maximum election timeout.
     pub(super) election: (Duration, Duration),
     /// For the log, if either option was given.
     pub(super) note: Option<String>,

@@ -1,40 +1,40 @@
-//! Whom a node tells of its work: statsd, and the access log.
+//! Options for statsd and the access log.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-/// Whom a node tells of its work. By `Default`, nobody.
+/// Options for statsd and the access log. `Default` disables both.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Reporting {
-    /// HOST:PORT of the statsd that is sent all metrics every ten seconds, over UDP; off for none.
+    /// statsd server that receives all metrics over UDP every ten seconds, or off.
     #[arg(long, value_name = "HOST:PORT", default_value = "localhost:8125", value_parser = Statsd::parse)]
     pub statsd: Statsd,
-    /// File to write a line for each request to, in Icecast's form [default: none].
+    /// Access log file, in Icecast's format [default: none].
     #[arg(long, value_name = "FILE")]
     pub access_log: Option<PathBuf>,
-    /// How addresses stand in the access log, and in listeners' events.
+    /// How client addresses appear in the access log and in listener events.
     #[arg(long, value_enum, default_value = "hashed")]
     pub log_addresses: Addresses,
 }
 
-/// Where statsd is.
+/// The value of `--statsd`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Statsd {
-    /// Nowhere.
+    /// No metrics are sent.
     #[default]
     Off,
-    /// At `host:port`.
+    /// Metrics are sent to this `host:port`.
     At(String),
 }
 
 /// `--log-addresses`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Addresses {
-    /// Visitors can be told apart, but not who they are.
+    /// Hashed, so that clients can be distinguished but not identified.
     #[default]
     Hashed,
-    /// As they are.
+    /// Unchanged.
     Plain,
 }
 
@@ -43,7 +43,7 @@ impl Statsd {
         match text.rsplit_once(':') {
             None if matches!(text, "" | "off" | "none") => Ok(Self::Off),
             Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(Self::At(text.into())),
-            _ => Err("write HOST:PORT, as localhost:8125, or off".into()),
+            _ => Err("expected HOST:PORT, such as localhost:8125, or off".into()),
         }
     }
 }

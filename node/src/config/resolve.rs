@@ -1,4 +1,4 @@
-//! From arguments to a checked [`Config`]. Pure: what the machine says of itself is an argument.
+//! Turns options into a validated [`Config`]. No IO: the host's properties are passed in.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -18,18 +18,18 @@ use super::{
     urls::{Scheme, listen_urls, urls},
 };
 
-/// Peers are reached by TLS, or without where the administrator says so.
+/// Peer URLs use TLS unless the operator specifies `http://`.
 const PEERS: [Scheme; 2] = [Scheme::Https, Scheme::Http];
 
-/// An option that cannot be used.
+/// An invalid option.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("--{option}{}: {reason}", if value.is_empty() { String::new() } else { format!(" {value:?}") })]
 pub struct ConfigError {
     /// The option, without dashes.
     pub option: &'static str,
-    /// What was given.
+    /// The rejected value.
     pub value: String,
-    /// What is wrong and what would be right.
+    /// Why the value is invalid, and how to fix it.
     pub reason: String,
 }
 
@@ -37,7 +37,7 @@ pub(super) fn wrong(option: &'static str, value: &str, reason: impl Into<String>
     ConfigError { option, value: value.into(), reason: reason.into() }
 }
 
-/// Checks the options and fills in what was not given.
+/// Validates the options and fills in defaults.
 ///
 /// # Errors
 /// [`ConfigError`], for the first option that cannot be used.
@@ -52,7 +52,7 @@ pub fn resolve(options: &Options, facts: &Facts) -> Result<Config, ConfigError> 
     let peer_port = peer_listen.first().map_or(2380, SocketAddr::port);
     let given_peer_urls = urls("initial-advertise-peer-urls", &options.initial_advertise_peer_urls, &PEERS)?;
     let list = options.initial_cluster.as_deref().unwrap_or_default();
-    // A list says whether its cluster has TLS; a node that was made says it by its certificate, whatever stands here.
+    // The list's URLs show whether the cluster uses TLS. For an initialized node, its certificate decides instead.
     let scheme = if list.contains("=http://") { Scheme::Http } else { Scheme::Https };
     let default_peer_urls = vec![scheme.of(&SocketAddr::new(peer_ip, peer_port).to_string())];
     let clients = client_tls::resolve(options, facts, peer_ip)?;
@@ -108,13 +108,13 @@ fn program(option: &'static str, value: &str) -> Result<ProgramMode, ConfigError
         "auto" => Ok(ProgramMode::Auto),
         "off" => Ok(ProgramMode::Off),
         path if path.starts_with('/') => Ok(ProgramMode::Path(path.into())),
-        other => Err(wrong(option, other, "give auto, off, or the program's whole path")),
+        other => Err(wrong(option, other, "give auto, off, or the program's absolute path")),
     }
 }
 
 fn refuse_what_is_not_there(options: &Options) -> Result<(), ConfigError> {
     if !options.enable_icecast_proxy && options.icecast == "off" {
-        let reason = "it sends everybody to Icecast, which --icecast turns off; leave it out";
+        let reason = "this redirects all clients to Icecast, but --icecast is off; remove one of the two options";
         return Err(wrong("enable-icecast-proxy", "false", reason));
     }
     Ok(())
@@ -124,14 +124,14 @@ fn places(asked: u32, granted: u64) -> Result<Places, ConfigError> {
     Places::new(asked, granted).ok_or_else(|| {
         let (needed, wanted) = (Places::files_needed(), Places::files_wanted(asked));
         let reason = format!(
-            "the system lets this process open {granted} files, and {needed} are the least; set LimitNOFILE={wanted} in its \
-             unit, or ulimit -n {wanted}"
+            "this process may open only {granted} files but needs at least {needed}; set LimitNOFILE={wanted} in its \
+            unit, or run ulimit -n {wanted}"
         );
         wrong("max-clients", &asked.to_string(), reason)
     })
 }
 
-/// The addresses that are published, and why these where they were not given.
+/// The addresses to publish, with a log note if they were detected.
 fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>) {
     if !options.public_ip.is_empty() {
         return (options.public_ip.clone(), None);
@@ -145,17 +145,17 @@ fn public_ips(options: &Options, facts: &Facts) -> (Vec<IpAddr>, Option<String>)
     let remark = if ips.iter().all(|ip| own_address::is_private(*ip)) {
         ". It is private: for listeners beyond this network, set public-ip in /etc/autoradio/autoradio.toml"
     } else if !ips.iter().any(IpAddr::is_ipv4) {
-        ". For listeners by IPv4, set public-ip in /etc/autoradio/autoradio.toml"
+        ". To serve IPv4 listeners, set public-ip in /etc/autoradio/autoradio.toml"
     } else if ips.iter().any(|ip| !facts.local_ips.contains(ip)) {
-        ", which is a router's (NAT). Forward port 2380 too, or set peer-ip to what the other nodes reach"
+        ", which belongs to a NAT router. Forward port 2380 too, or set peer-ip to an address that the other nodes can reach"
     } else {
         ""
     };
     let list = ips.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-    (ips, Some(format!("taking --public-ip {list}: the address of {source}{remark}")))
+    (ips, Some(format!("using --public-ip {list}: the address of {source}{remark}")))
 }
 
-/// These addresses, but systemd's for each port that it listens at: the service could not bind others.
+/// Substitutes systemd's addresses for every socket-activated port, because the service could not bind others.
 pub(super) fn activated(facts: &Facts, wanted: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut all = Vec::new();
     for address in wanted {
@@ -187,7 +187,7 @@ fn http_listen(options: &Options, facts: &Facts) -> Result<Vec<SocketAddr>, Conf
     addresses("http-listen", &options.http_listen).map(|given| activated(facts, given))
 }
 
-/// A port on all addresses: a machine may have only those of IPv6.
+/// The IPv4 and IPv6 wildcard addresses for a port. A machine may have only IPv6.
 fn everywhere(facts: &Facts, port: u16) -> Vec<SocketAddr> {
     let four = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
     let six = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port);
@@ -201,10 +201,10 @@ fn dns_listen(options: &Options, facts: &Facts, public_ips: &[IpAddr]) -> Result
     if !options.dns_listen.is_empty() {
         return addresses("dns-listen", &options.dns_listen);
     }
-    // Real addresses and not a wildcard: on a host with several, answers from a wildcard socket leave with the wrong one.
+    // Avoid the wildcard: on a host with several addresses, UDP responses could leave from the wrong one.
     let here: Vec<IpAddr> = public_ips.iter().copied().filter(|ip| facts.local_ips.contains(ip)).collect();
     let mut ips = if here.is_empty() { facts.route_ips.clone() } else { here };
-    // There is no network yet: right where there will be one address.
+    // The network is not up yet. The wildcard works if the host gets only one address.
     if ips.is_empty() {
         ips.push(Ipv4Addr::UNSPECIFIED.into());
     }
@@ -217,7 +217,7 @@ pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<So
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
 }
 
-/// What the options say of settings that all nodes share.
+/// Parses the cluster-wide settings among the options.
 fn given(options: &Options) -> Result<Settings, ConfigError> {
     let all = [
         (Setting::Domain, options.domain.clone()),
@@ -242,3 +242,5 @@ fn given(options: &Options) -> Result<Settings, ConfigError> {
 #[cfg(test)]
 #[path = "resolve_tests.rs"]
 mod tests;
+
+//~ wrong>invalid_option refuse_what_is_not_there>check_icecast_options everywhere>wildcard_addresses said>present

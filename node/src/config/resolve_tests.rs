@@ -21,7 +21,7 @@ fn facts() -> Facts {
 
 fn options(arguments: &[&str]) -> Options {
     let words = ["autoradio-node", "run"].iter().chain(arguments);
-    let CliCommand::Run(options) = Cli::try_parse_from(words).unwrap().command else { panic!("run was asked for") };
+    let CliCommand::Run(options) = Cli::try_parse_from(words).unwrap().command else { panic!("expected the run command") };
     options
 }
 
@@ -29,7 +29,7 @@ fn config_with(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Config,
     let words = ["autoradio-node", "run"].iter().chain(arguments).map(|word| (*word).to_owned()).collect();
     let find = |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
     let cli = Cli::try_parse_from(with_environment(words, find)).map_err(|error| error.to_string())?;
-    let CliCommand::Run(options) = cli.command else { panic!("run was asked for") };
+    let CliCommand::Run(options) = cli.command else { panic!("expected the run command") };
     resolve(&options, &facts()).map_err(|error| error.to_string())
 }
 
@@ -43,11 +43,11 @@ fn nothing_given_is_enough() {
     assert_eq!(config.name, "host1");
     assert_eq!(config.peer_urls, ["https://203.0.113.1:2380"]);
     assert_eq!(config.client_urls, ["http://127.0.0.1:2379"]);
-    // Three machines that had nothing but IPv6 did not reach each other.
+    // IPv6-only machines must be able to reach each other.
     assert_eq!(config.peer_listen, ["0.0.0.0:2380", "[::]:2380"].map(|at| at.parse().unwrap()));
     assert_eq!(config.http_listen.len(), 2);
     assert_eq!(config.dns_listen, ["203.0.113.1:53".parse().unwrap()], "the domain may come later");
-    assert!(config.given.is_empty(), "what all nodes share is the cluster's");
+    assert!(config.given.is_empty(), "cluster-wide settings have no local default");
     assert_eq!(config.data_dir, Path::new("/var/lib/autoradio"));
     assert!(config.admin_socket.is_some());
 }
@@ -67,7 +67,7 @@ fn dns_listens_on_real_addresses() {
     let dns = |arguments: &[&str]| config(arguments).unwrap().dns_listen;
     assert_eq!(dns(&["--domain=Radio.Example."]), ["203.0.113.1:53".parse().unwrap()]);
     let translated = dns(&["--domain=radio.example", "--public-ip=198.51.100.7"]);
-    assert_eq!(translated, ["203.0.113.9:53".parse().unwrap()], "the public address is a router's");
+    assert_eq!(translated, ["203.0.113.9:53".parse().unwrap()], "the public address belongs to a NAT router");
     assert_eq!(dns(&["--dns-listen=127.0.0.5:5300"]), ["127.0.0.5:5300".parse().unwrap()]);
     assert_eq!(dns(&["--dns-listen=none"]), []);
 }
@@ -103,7 +103,7 @@ fn the_instructions_file_starts_a_cluster_of_one() {
     let files = crate::config::EnvironmentFiles::read(|_| Some(path.display().to_string()));
     let words = ["autoradio-node", "run"].map(str::to_owned).to_vec();
     let cli = Cli::try_parse_from(with_environment(words, |name| files.get(name))).unwrap();
-    let CliCommand::Run(options) = cli.command else { panic!("run was asked for") };
+    let CliCommand::Run(options) = cli.command else { panic!("expected the run command") };
     let config = resolve(&options, &facts()).unwrap();
     assert_eq!(config.name, "node1");
     assert_eq!(config.initial_cluster, [("node1".into(), "http://host1:2380".into())]);
@@ -114,15 +114,15 @@ fn the_instructions_file_starts_a_cluster_of_one() {
 #[test]
 fn each_wrong_option_says_what_would_be_right() {
     let error = |argument: &str| config(&[argument]).unwrap_err();
-    insta::assert_snapshot!(error("--https-cert-file=a"), @"--https-cert-file: it needs its key: give --https-key-file too");
+    insta::assert_snapshot!(error("--https-cert-file=a"), @"--https-cert-file: --https-key-file is also required");
     insta::assert_snapshot!(error("--hold=soon"), @r#"--hold "soon": give a duration, such as 30s, 2m or 500ms"#);
-    insta::assert_snapshot!(error("--icecast=icecast2"), @r#"--icecast "icecast2": give auto, off, or the program's whole path"#);
+    insta::assert_snapshot!(error("--icecast=icecast2"), @r#"--icecast "icecast2": give auto, off, or the program's absolute path"#);
     insta::assert_snapshot!(error("--http-listen=80"), @r#"--http-listen "80": give ADDR:PORT, as 0.0.0.0:80 or [::]:80"#);
     insta::assert_snapshot!(error("--initial-cluster=a"), @r#"--initial-cluster "a": give name=http://host:2380"#);
     insta::assert_snapshot!(error("--initial-cluster=a=http://a:1,a=http://b:1"), @r#"--initial-cluster "a=http://b:1": each name and each URL may be given once"#);
     insta::assert_snapshot!(error("--name=a b"), @r#"--name "a b": use 1 to 63 letters, digits, dashes, dots; it is also a name in DNS"#);
     insta::assert_snapshot!(error("--domain=a..b"), @r#"--domain "a..b": give a domain name, such as radio.example.com"#);
-    assert!(config(&["--enable-icecast-proxy=false", "--icecast=off"]).unwrap_err().contains("leave it out"));
+    assert!(config(&["--enable-icecast-proxy=false", "--icecast=off"]).unwrap_err().contains("remove one of the two"));
     assert!(error("--max-clients=many").contains("max-clients"));
     assert!(config(&["--name=x", "--initial-cluster=a=http://a:1"]).unwrap_err().contains("not in --initial-cluster"));
 }
@@ -151,3 +151,5 @@ fn options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them() {
     let by_environment = config_with(&[], &[("DOMAIN", "--domain=radio.example")]).unwrap().given;
     assert_eq!(by_environment, given(&["--domain=radio.example"]));
 }
+
+//~ nothing_given_is_enough>defaults_are_sufficient systemds_addresses_count_for_its_ports>activated_sockets_override_addresses_of_their_ports the_instructions_environment_finds_the_own_name>etcd_environment_determines_the_name the_instructions_file_starts_a_cluster_of_one>etcd_file_configures_a_single_node_cluster a_system_that_grants_few_files_gets_fewer_listeners_and_one_that_grants_none_is_told_so>low_file_limit_reduces_listeners_or_fails options_of_what_all_nodes_share_are_kept_as_the_cluster_keeps_them>cluster_wide_options_are_normalized

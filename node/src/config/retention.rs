@@ -1,4 +1,4 @@
-//! What is kept, and how much of it: etcd's quota and compaction, and the snapshots of every night.
+//! Validates the storage options: etcd's quota and compaction, and nightly snapshots.
 
 use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::QUOTA_DEFAULT_BYTES;
@@ -8,17 +8,17 @@ use super::{
     resolve::{ConfigError, wrong},
 };
 
-/// A week of nights.
+/// One week of nightly snapshots.
 pub(super) const NIGHTLY_DEFAULT: u32 = 7;
 
-/// What is kept, and how much of it.
+/// Storage quota, compaction and nightly snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keeping {
     /// etcd's `--quota-backend-bytes`; `u64::MAX` for none.
     pub quota_bytes: u64,
     /// etcd's `--auto-compaction-mode` and `--auto-compaction-retention`.
     pub retention: Retention,
-    /// How many snapshots of former nights are kept; 0 for none.
+    /// Number of nightly snapshots to keep. 0 disables them.
     pub nightly_snapshots: u32,
 }
 
@@ -32,7 +32,7 @@ impl Default for Keeping {
 pub(super) fn resolve(options: &KeepingOptions) -> Result<Keeping, ConfigError> {
     let quota_bytes = match options.quota_backend_bytes {
         0 => QUOTA_DEFAULT_BYTES,
-        // As in etcd: less than nothing is no quota.
+        // As in etcd, a negative value disables the quota.
         bytes => u64::try_from(bytes).unwrap_or(u64::MAX),
     };
     let retention = retention(&options.auto_compaction_mode, options.auto_compaction_retention.as_deref())?;
@@ -45,23 +45,23 @@ fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
         ("periodic", None) => Ok(Retention::default()),
         // A number of revisions cannot be guessed.
         ("revision", None) => {
-            Err(wrong(OPTION, "", "with --auto-compaction-mode=revision, say how many revisions to keep"))
+            Err(wrong(OPTION, "", "with --auto-compaction-mode=revision, give the number of revisions to keep"))
         }
         ("revision", Some(kept)) => match kept.parse() {
             Ok(0) => Ok(Retention::Forever),
             Ok(keep) if keep > 0 => Ok(Retention::Revisions { keep }),
-            _ => Err(wrong(OPTION, kept, "give a number of revisions, as 10000; 0 keeps all")),
+            _ => Err(wrong(OPTION, kept, "give a number of revisions, such as 10000; 0 keeps all")),
         },
         ("periodic", Some(kept)) => {
             let keep_ms = age_ms(kept)
-                .ok_or_else(|| wrong(OPTION, kept, "give hours, or a time, as 24, 24h or 30m; 0 keeps all"))?;
+                .ok_or_else(|| wrong(OPTION, kept, "give hours or a duration, such as 24, 24h or 30m; 0 keeps all"))?;
             Ok(if keep_ms == 0 { Retention::Forever } else { Retention::Periodic { keep_ms } })
         }
         (other, _) => Err(wrong("auto-compaction-mode", other, "give periodic or revision")),
     }
 }
 
-/// Milliseconds of a time as Go writes it: a bare number is hours, as in etcd; else `1h30m`, `90m`, `10s`, `500ms`.
+/// Parses a Go duration (`1h30m`, `90m`, `10s`, `500ms`) into milliseconds. A bare number means hours, as in etcd.
 fn age_ms(text: &str) -> Option<u64> {
     const HOUR_MS: u64 = 3_600_000;
     if let Ok(hours) = text.parse::<u64>() {
@@ -132,3 +132,5 @@ mod tests {
         assert_eq!((quota(0), quota(-1), quota(1_000)), (2 << 30, u64::MAX, 1_000));
     }
 }
+
+//~ Keeping>StorageConfig

@@ -1,4 +1,4 @@
-//! `/etc/autoradio/autoradio.toml`: this machine's options, under their names. Flags and the environment go before it.
+//! Parses `/etc/autoradio/autoradio.toml`, whose keys are option names. Flags and the environment override it.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -11,16 +11,16 @@ use toml::{Table, Value};
 use super::{args::Options, files::FILE_BYTES_MAX};
 
 const PREFACE: &str = "\
-# Settings of this machine. Each is an option of autoradio-node run, and is shown with its default; an empty value
-# leaves it to the daemon. Flags go before the environment (/etc/default/autoradio), and that before this file.
-# A member of a cluster takes a change with: systemctl restart autoradio-node
-# What all nodes share, as the domain, is not here: radioctl cluster show
+# Settings of this machine. Each is an option of autoradio-node run, shown with its default; an empty value means
+# automatic. Flags override the environment (/etc/default/autoradio), which overrides this file.
+# To apply a change on a cluster member: systemctl restart autoradio-node
+# Cluster-wide settings, such as the domain, are not in this file: radioctl cluster show
 ";
 
-/// What the file says, by the names of the variables that would say the same.
+/// The file's values, keyed by the equivalent environment variable.
 pub(super) type Variables = BTreeMap<String, String>;
 
-/// Reads the file; one that is not there says nothing.
+/// Reads the file. A missing file sets nothing.
 pub(super) fn read(path: &Path) -> Result<Variables, String> {
     let read = match input::read_text(path, FILE_BYTES_MAX) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Variables::new()),
@@ -44,7 +44,7 @@ fn parse(text: &str) -> Result<Variables, String> {
     table.iter().map(variable).collect()
 }
 
-/// A value as it is on a command line.
+/// Formats a value as a command-line argument.
 fn word(value: &Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text.clone()),
@@ -55,11 +55,11 @@ fn word(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Here, and not with the whole command line, where nobody knows any more that it came from this file.
+/// Validates one value now. After merging with the command line, an error could no longer name this file.
 fn check(name: &str, word: String) -> Result<String, String> {
     if Setting::named(name).is_ok() {
         return Err(format!(
-            "all nodes share it; take it out here, and run: radioctl cluster set {name} {}",
+            "this setting is cluster-wide; remove it here and run: radioctl cluster set {name} {}",
             shell::quote(&word)
         ));
     }
@@ -74,7 +74,7 @@ fn check(name: &str, word: String) -> Result<String, String> {
     }
 }
 
-/// The file as it is installed: every setting as a comment. Made of the options, so that none is missing or out of date.
+/// The file as installed, with every setting commented out. It is generated from the options, so it stays current.
 #[must_use]
 pub fn template() -> String {
     let setting = |option: &Arg| {
@@ -127,3 +127,5 @@ mod tests {
         }
     }
 }
+
+//~ said>parsed_file what_is_wrong_is_named>errors_name_the_problem

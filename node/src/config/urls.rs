@@ -1,4 +1,4 @@
-//! URLs of options: a scheme, a host or address, a port, and nothing else.
+//! Parses URL options: a scheme, a host or address, and a port.
 
 use std::net::SocketAddr;
 
@@ -20,7 +20,7 @@ impl Scheme {
     }
 }
 
-/// Addresses to listen on, each with its scheme, of which there are some only.
+/// Parses listen URLs into scheme and address. Only `schemes` are accepted.
 pub(super) fn listen_urls(
     option: &'static str,
     given: &[String],
@@ -37,7 +37,7 @@ pub(super) fn listen_urls(
     given.iter().filter(|url| !url.is_empty()).map(parse).collect()
 }
 
-/// Scheme, and what follows it without a slash at the end.
+/// Splits a URL into its scheme and the rest, without trailing slashes.
 fn split<'a>(option: &'static str, url: &'a str, schemes: &[Scheme]) -> Result<(Scheme, &'a str), ConfigError> {
     let found = match url.split_once("://") {
         Some(("http", rest)) => Some((Scheme::Http, rest)),

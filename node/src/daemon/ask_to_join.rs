@@ -1,4 +1,4 @@
-//! Asking members of a cluster to let this node in: whom, how often, and what is said meanwhile.
+//! Sends join requests to cluster members, and retries them.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use tokio::time::Instant;
 use super::StartError;
 use crate::config::Config;
 
-/// First and longest wait before they are asked again.
+/// Initial and maximum delay between attempts.
 const AGAIN: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
 
-/// Asks these in turn to let this node in, until one does or refuses; else what the last one said.
+/// Tries each URL until a member accepts or permanently rejects this node. Otherwise returns the last error.
 pub(super) async fn ask_all(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
-    let mut last = JoinError::Unreachable { url: "nobody".into(), reason: "the list has no other members".into() };
+    let mut last = JoinError::Unreachable { url: "any member".into(), reason: "the list has no other members".into() };
     for url in urls {
         match membership::ask_to_join(url, applicant).await {
             Err(error) if error.is_for_now() => last = error,
@@ -29,7 +29,7 @@ pub(super) fn applicant(config: &Config, must_be_added: bool) -> Applicant {
     Applicant { name: config.name.clone(), peer_urls: config.peer_urls.clone(), must_be_added }
 }
 
-/// Asking again, for so long, and what was said last: told once, and again when it changes.
+/// Retry state of a join: the deadline, the backoff and the last error. An error is logged only when it changes.
 pub(super) struct Waiting {
     limit: Duration,
     deadline: Instant,
@@ -50,7 +50,7 @@ impl Waiting {
     pub(super) fn hear(&mut self, error: &JoinError) {
         let said = error.to_string();
         if said != self.last {
-            tracing::info!("not let in yet: {said}; asking again for {:?}", self.limit);
+            tracing::info!("cannot join yet: {said}; retrying for up to {:?}", self.limit);
             self.last = said;
         }
     }
@@ -64,3 +64,5 @@ impl Waiting {
         Ok(())
     }
 }
+
+//~ AGAIN>RETRY ask_all>request_join Waiting>JoinRetry heard>has_failed hear>record_error said>message

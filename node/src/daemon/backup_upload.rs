@@ -1,4 +1,4 @@
-//! Receives the file of `radioctl restore`. A file that is no backup, or too large, is refused after its first bytes.
+//! Receives the file of `radioctl restore`. An invalid or oversized file is rejected after its header.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use bytes::Bytes;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-/// How long a client may take to send one piece.
+/// How long a client may take to send one chunk.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The largest backup that is taken: the default quota and the state's own overhead, with room.
+/// The largest accepted backup: the default quota plus the state's overhead, with a margin.
 const BACKUP_BYTES_MAX: u64 = 4 << 30;
 
-/// An upload whose header is that of a backup.
+/// An upload with a valid backup header.
 pub(super) struct Upload {
     pieces: Streaming<Piece>,
     file: Vec<u8>,
@@ -73,3 +73,5 @@ fn check_size(bytes: u64) -> Result<(), Status> {
 fn invalid(error: &FileError) -> Status {
     Status::invalid_argument(error.to_string())
 }
+
+//~ PIECE_TIMEOUT>CHUNK_TIMEOUT pieces>chunks piece>chunk

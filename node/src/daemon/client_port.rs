@@ -45,14 +45,14 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let router = plain.merge(gateway).merge(grpc).merge(v2).fallback(unknown);
     let router = router.layer(from_fn_with_state(names, request_filter::refuse_pages));
     let lasting = &context.lasting;
-    lasting.keep("the count of leaders", context.etcd.clone(), |context, _| {
+    lasting.keep("leader change counter", context.etcd.clone(), |context, _| {
         Box::pin(etcd::metrics::count_leaders(context.clone()))
     });
-    lasting.keep("what tells watches", context.etcd.watch_hub.clone(), |hub, stop| {
+    lasting.keep("watch notifier", context.etcd.watch_hub.clone(), |hub, stop| {
         Box::pin(hub.clone().keep_telling(stop))
     });
     let serve = |port: &Port, listener| {
-        lasting.keep("the server of clients", (port.clone(), listener), |(port, listener), _| {
+        lasting.keep("client server", (port.clone(), listener), |(port, listener), _| {
             Box::pin(port.serve(listener))
         });
     };
@@ -63,16 +63,16 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     }
     let Some(follower) = listeners.follower else {
         let waiting = cluster_tls::Waiting::new(context.clone(), port, listeners.tls);
-        lasting.finish("the certificate for clients", waiting, |waiting, _| Box::pin(waiting.serve()));
+        lasting.finish("client port certificate", waiting, |waiting, _| Box::pin(waiting.serve()));
         return;
     };
     for listener in listeners.tls {
         serve(&port, Listener::Tls(listener, follower.live().clone()));
     }
-    lasting.keep("the follower of the TLS files", follower, |follower, stop| Box::pin(follower.follow(stop)));
+    lasting.keep("TLS file reloader", follower, |follower, stop| Box::pin(follower.follow(stop)));
 }
 
-/// The port's listeners, bound, and its certificate, read.
+/// The client port's bound listeners and loaded certificate.
 pub(super) struct Listeners {
     plain: Vec<TcpListener>,
     tls: Vec<TcpListener>,
@@ -80,7 +80,7 @@ pub(super) struct Listeners {
 }
 
 impl Listeners {
-    /// Binds them all, and reads the certificate, before anything else is done.
+    /// Binds all listeners and loads the certificate. Called early in startup.
     pub(super) async fn open(config: &Config) -> Result<Self, StartError> {
         let bind = async |addrs: &[SocketAddr]| ports::bind_all(addrs, "clients", "--listen-client-urls").await;
         let follower = match config.client_tls.files.clone() {
@@ -95,19 +95,19 @@ impl Listeners {
     }
 }
 
-/// Whoever reaches this port may change everything, and read what is sent.
+/// Warns about a non-loopback port without TLS. Anyone who can reach it can change the cluster and read the traffic.
 fn warn_if_open(listener: &TcpListener) {
     if let Ok(at) = listener.local_addr()
         && !at.ip().is_loopback()
     {
         tracing::warn!(
-            "clients are served on {at} without TLS, as --listen-client-urls says: whoever reaches it may change the \
-             cluster; give https:// with --cert-file, --key-file and --trusted-ca-file, or listen on 127.0.0.1 only"
+            "--listen-client-urls serves clients on {at} without TLS: anyone who can reach it can change the \
+            cluster; use https:// with --cert-file, --key-file and --trusted-ca-file, or listen on 127.0.0.1 only"
         );
     }
 }
 
-/// What the pages read.
+/// State of the HTTP handlers.
 #[derive(Clone)]
 struct Paged {
     context: Context,
@@ -121,7 +121,7 @@ impl FromRef<Paged> for Context {
     }
 }
 
-/// What the front's `/metrics` has, and etcd's well-known names.
+/// Serves the HTTP server's `/metrics`, plus etcd's well-known metrics.
 async fn metrics(State(Paged { context, calls, by_label }): State<Paged>) -> Response {
     let (view, raft) = (context.view.now(), &context.raft);
     let mut etcds = etcd::metrics::registry(&context.etcd);
@@ -148,3 +148,5 @@ pub(super) async fn unknown(uri: Uri, headers: HeaderMap) -> Response {
     }
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
+
+//~ Paged>PageState paged>state

@@ -1,6 +1,7 @@
-//! TLS for clients by the cluster's own CA, where `--listen-client-urls` has `https://` and no files are given: nodes that
-//! have the CA's key (voters) give themselves a certificate, learners ask a voter for one; it is kept in memory, and who
-//! presents one of that CA is let in.
+//! Client TLS with the cluster's own CA, used when `--listen-client-urls` has `https://` and no files are given.
+//!
+//! Voters hold the CA key and issue their own certificate. Learners request one from a voter. The certificate stays in
+//! memory. Clients must present a certificate from the same CA.
 
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,17 +23,16 @@ use tokio::net::TcpListener;
 use super::http::{Listener, Port};
 use crate::{config::Config, context::Context};
 
-/// How often it is looked whether there is a CA, or another one.
+/// How often to check whether a CA has appeared or changed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How long it is waited after a failure.
+/// Initial and maximum delay after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
-/// Another certificate is made when two thirds of its life are over. It is made here, so that nobody minds when all nodes
-/// do it together.
+/// Renews a certificate after two thirds of its lifetime. It is issued locally, so renewals need no random spread.
 const DICE: u8 = 128;
 
-/// Why there is no certificate.
+/// Why a certificate could not be obtained.
 #[derive(Debug, thiserror::Error)]
 enum CertificateError {
     #[error(transparent)]
@@ -43,7 +43,7 @@ enum CertificateError {
     Tls(#[from] rustls::Error),
 }
 
-/// A certificate in use: of which CA, and when it is valid.
+/// The current certificate's CA, host names and validity.
 struct InUse {
     ca: CertificateDer<'static>,
     hosts: Vec<String>,
@@ -51,7 +51,7 @@ struct InUse {
     live: Arc<LiveServer>,
 }
 
-/// Listeners that are served as soon as there is a certificate, and then with the newest.
+/// Serves TLS listeners once a certificate exists, and renews the certificate.
 pub(super) struct Waiting {
     context: Context,
     port: Port,
@@ -64,7 +64,7 @@ impl Waiting {
         Self { context, port, listeners, in_use: None }
     }
 
-    /// Serves clients until the node stops, from when on there is a certificate. Until then they wait.
+    /// Serves clients until the node stops. Connections wait until the first certificate exists.
     pub(super) async fn serve(&mut self) {
         if self.listeners.is_empty() && self.in_use.is_none() {
             return;
@@ -78,7 +78,7 @@ impl Waiting {
             if ca.is_none() && !told {
                 told = true;
                 tracing::warn!(
-                    "clients by https:// wait: no --cert-file is given, and the cluster has no CA (it gets one by: \
+                    "cannot serve https:// clients yet: --cert-file is not set and the cluster has no CA (create one with: \
                      radioctl cluster secure)"
                 );
             }
@@ -88,12 +88,12 @@ impl Waiting {
                 match made {
                     None => return,
                     Some(Ok(certified)) => {
-                        tracing::info!(?hosts, "clients are served by TLS, with a certificate of the cluster's CA");
+                        tracing::info!(?hosts, "serving clients over TLS with a certificate from the cluster's CA");
                         self.take(certified, hosts);
                         backoff.reset();
                     }
                     Some(Err(error)) => {
-                        tracing::warn!(%error, "there is no certificate for clients; trying again");
+                        tracing::warn!(%error, "cannot obtain a certificate for the client port; retrying");
                         wait = backoff.step();
                     }
                 }
@@ -104,7 +104,7 @@ impl Waiting {
         }
     }
 
-    /// Takes a certificate into use; the first one opens the port.
+    /// Installs a certificate. The first one also starts the listeners.
     fn take(&mut self, Certified { mut config, ca, validity }: Certified, hosts: Vec<String>) {
         self.context.https.certificate.lend_to(&mut config);
         let live = match self.in_use.take() {
@@ -118,13 +118,13 @@ impl Waiting {
             let own = (self.port.clone(), Listener::Tls(listener, live.clone()));
             self.context
                 .lasting
-                .keep("the server of clients by TLS", own, |(port, listener), _| Box::pin(port.serve(listener)));
+                .keep("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
         }
         self.in_use = Some(InUse { ca, hosts, validity, live });
     }
 }
 
-/// Whether another certificate is wanted: the CA or this node's names are others, or it is getting old.
+/// Whether a new certificate is needed, because the CA or the node's names changed or renewal is due.
 fn is_due(in_use: Option<&InUse>, ca: &CertificateDer<'static>, hosts: &[String], now_s: u64) -> bool {
     in_use.is_none_or(|now| now.ca != *ca || now.hosts != hosts || now.validity.is_due(now_s, DICE))
 }
@@ -135,11 +135,11 @@ struct Certified {
     validity: Validity,
 }
 
-/// A new key with its certificate. A node that hears no others serves all the same, by its own clock: where that was wrong,
-/// another certificate is due as soon as it is known.
+/// Creates a key and a certificate. An isolated node uses its own clock. If that clock turns out to be wrong, the
+/// certificate is renewed.
 async fn certified(raft: &RaftHandle, hosts: &[String]) -> Result<Certified, CertificateError> {
     let failed =
-        |error: rcgen::Error| TrustError::Crypto { what: "making a key for clients", reason: error.to_string() };
+        |error: rcgen::Error| TrustError::Crypto { what: "generating the client port's key", reason: error.to_string() };
     let (key, keyring) = (KeyPair::generate().map_err(failed)?, raft.peers().keyring());
     let (issued, ca) = match keyring.authority() {
         Some(authority) => {
@@ -155,7 +155,7 @@ async fn certified(raft: &RaftHandle, hosts: &[String]) -> Result<Certified, Cer
     Ok(Certified { config, ca, validity })
 }
 
-/// What clients may call this node by: its name, and the hosts of its addresses.
+/// The host names and addresses that clients may use for this node.
 pub(super) fn hosts(config: &Config, domain: Option<&str>) -> Vec<String> {
     let of_url = |url: &String| url_host(url).to_owned();
     let listened = config.client_tls.listen.iter().map(SocketAddr::ip).filter(|ip| !ip.is_unspecified());
@@ -182,3 +182,5 @@ mod tests {
         );
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL DICE>RENEWAL_JITTER InUse>ActiveCertificate Waiting>ClusterTlsServer told>warned take>install Certified>NewCertificate certified#3>obtain_certificate Asked>Request

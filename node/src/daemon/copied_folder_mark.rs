@@ -1,6 +1,6 @@
-//! A data folder that was found to be one of two: it is marked, so that it is not started again.
+//! Marks a data directory that was copied and ran on two machines, so that it never starts again.
 //!
-//! Neither may go on under this id: each has acknowledged entries, and voted, in the other's name.
+//! Neither copy may keep the node id: each has acknowledged entries and voted in the other's name.
 
 use std::{
     io::{ErrorKind, Write},
@@ -10,23 +10,23 @@ use std::{
 
 use tokio::time::timeout;
 
-/// The mark, in the data folder; what it says is shown at each start.
+/// The marker file in the data directory. Its content is printed at every start.
 const FILE: &str = "two-nodes-with-one-id";
 
-/// How long a disk may take over it.
+/// Timeout for writing the marker.
 const MARK_LIMIT: Duration = Duration::from_secs(5);
 
 fn words(data_dir: &Path) -> String {
     let dir = data_dir.display();
     format!(
-        "two nodes ran with this node's id at the same time: {dir} was copied. Both have stopped, and neither may go on \
-         under this id, since each has voted in the other's name. The way out: on another member, radioctl node remove \
-         NAME (or etcdctl member remove ID); on both machines, empty the data folder; then let each join anew: radioctl \
-         token create, and autoradio-node join HOST, under two names"
+        "two nodes ran with this node's id at the same time: {dir} was copied. Both have stopped. Neither may keep this \
+        id, because each has voted in the other's name. To fix this, run radioctl node remove NAME (or etcdctl member \
+        remove ID) on another member and empty the data directory on both machines. Then join them under different \
+        names, with radioctl token create and autoradio-node join HOST"
     )
 }
 
-/// Marks the folder; what to say.
+/// Writes the marker and returns the error message.
 pub(super) async fn condemn(data_dir: PathBuf) -> Option<String> {
     let words = words(&data_dir);
     let mark = words.clone();
@@ -35,15 +35,15 @@ pub(super) async fn condemn(data_dir: PathBuf) -> Option<String> {
         file.write_all(mark.as_bytes())?;
         file.sync_all()
     };
-    // A disk that hangs must not keep the process from ending.
+    // A hung disk must not keep the process from exiting.
     let written = timeout(MARK_LIMIT, tokio::task::spawn_blocking(write)).await;
     if !matches!(written, Ok(Ok(Ok(())))) {
-        tracing::error!(?written, "the data folder could not be marked; do not start this node again");
+        tracing::error!(?written, "cannot mark the data directory as copied; do not start this node again");
     }
     Some(words)
 }
 
-/// What the mark says, if there is one.
+/// Returns the marker's content, if it exists.
 pub(super) fn condemned(data_dir: &Path) -> std::io::Result<Option<String>> {
     match std::fs::read_to_string(data_dir.join(FILE)) {
         Ok(words) => Ok(Some(words)),
@@ -51,3 +51,5 @@ pub(super) fn condemned(data_dir: &Path) -> std::io::Result<Option<String>> {
         Err(error) => Err(error),
     }
 }
+
+//~ MARK_LIMIT>WRITE_TIMEOUT words>message condemn>write_marker condemned>read_marker

@@ -12,66 +12,66 @@ use autoradio_store::{ConsensusError, StoreError};
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Not part of a cluster.
+    /// The node is not a cluster member.
     #[error("this node is not part of a cluster yet; run: autoradio-node init, or autoradio-node join HOST")]
     NotInitialised,
-    /// Part of one.
+    /// The node is already a cluster member.
     #[error("this node is a member of cluster {} already", hex_id(*.cluster_id))]
     AlreadyMember {
-        /// The cluster.
+        /// The id of that cluster.
         cluster_id: u64,
     },
-    /// A port in use, or an address that is not here.
-    #[error("cannot listen on {addr} for {what}: {reason}; free it, or choose another by {option}")]
+    /// The port is in use, or the address is not local.
+    #[error("cannot listen on {addr} for {what}: {reason}; free the port, or choose another with {option}")]
     Listen {
         /// The address.
         addr: SocketAddr,
-        /// For what.
+        /// The clients that the port serves.
         what: &'static str,
         /// The option that sets it.
         option: &'static str,
-        /// Why, and what to do.
+        /// The cause and a suggested fix.
         reason: String,
     },
-    /// Another process has the data folder.
-    #[error("{holder} uses {dir}, and has not ended within {waited:?}: stop it first, or choose another --data-dir")]
+    /// Another process has locked the data directory.
+    #[error("{holder} uses {dir} and did not exit within {waited:?}: stop it first, or choose another --data-dir")]
     FolderInUse {
-        /// The folder.
+        /// The data directory.
         dir: PathBuf,
-        /// The process.
+        /// The process that holds the lock.
         holder: String,
-        /// How long it was waited for.
+        /// How long this process waited.
         waited: Duration,
     },
-    /// A socket in the file system.
+    /// The admin socket cannot be used.
     #[error("cannot listen on {path}: {reason}; see --admin-socket")]
     Socket {
         /// The path.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The certificates of the clients' port.
+    /// The client port's certificates are unusable.
     #[error("TLS for clients: {0}; see --cert-file, --key-file and --trusted-ca-file")]
     Tls(#[from] TlsError),
-    /// The data folder.
+    /// An IO error in the data directory.
     #[error("{dir}: {source}; {}", match source.kind() {
         std::io::ErrorKind::PermissionDenied => "run this as root, or choose another --data-dir",
         _ => "see --data-dir",
     })]
     DataDir {
-        /// The folder.
+        /// The data directory.
         dir: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// Log, snapshots or identity.
+    /// The Raft log, a snapshot or the identity cannot be opened.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The consensus.
-    #[error("the consensus did not start: {0}")]
+    /// Raft failed to start.
+    #[error("Raft did not start: {0}")]
     Consensus(#[from] ConsensusError),
-    /// Two nodes with one id.
+    /// Two nodes ran with the same id.
     #[error("{0}")]
     Twin(String),
     /// Peers still run a release that this version cannot share a cluster with.
@@ -83,48 +83,50 @@ pub enum StartError {
         /// Their peer URLs.
         urls: String,
     },
-    /// Keys and certificates.
+    /// The node's keys or certificates cannot be created or loaded.
     #[error(transparent)]
     Trust(#[from] autoradio_cluster::trust::TrustError),
-    /// A list of TLS peers, without a CA that they have in common.
+    /// `--initial-cluster` lists TLS peers, which share no CA.
     #[error(
-        "https:// in --initial-cluster: a list cannot found a cluster with TLS, since its nodes have no CA in common; run \
+        "https:// in --initial-cluster cannot create a cluster with TLS, because the nodes have no CA in common; run \
          autoradio-node init on one, radioctl token create there, and autoradio-node join on the others"
     )]
     ListedTls,
-    /// Not let in.
+    /// The cluster rejected this node.
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// None of the listed members let this node in.
+    /// No listed member accepted this node in time.
     #[error(
-        "cannot fetch cluster info from peer urls: none of [{urls}] let this node in within {limit:?}; the last said: {last}"
+        "cannot fetch cluster info from peer urls: none of [{urls}] accepted this node within {limit:?}; last error: {last}"
     )]
     NobodyAnswered {
-        /// Who was asked.
+        /// The peer URLs that were tried.
         urls: String,
-        /// For how long.
+        /// How long they were tried.
         limit: Duration,
-        /// The last answer.
+        /// The last error.
         last: String,
     },
-    /// A list without this node.
+    /// `--initial-cluster` does not list this node.
     #[error("couldn't find local name \"{name}\" in the initial cluster configuration; see --initial-cluster")]
     NotListed {
         /// This node's name.
         name: String,
     },
-    /// No randomness.
-    #[error("the system gives no random numbers: {0}")]
+    /// The system's random number generator failed.
+    #[error("cannot get random numbers from the system: {0}")]
     Random(String),
-    /// Told to end meanwhile.
+    /// The daemon was stopped during startup.
     #[error("the daemon was stopped before the node had started")]
     Stopped,
-    /// One of the node's parts.
+    /// A subsystem failed to start.
     #[error("{part} did not start: {reason}")]
     Part {
-        /// Which.
+        /// The subsystem's name.
         part: &'static str,
-        /// Why.
+        /// The cause.
         reason: String,
     },
 }
+
+//~ Twin>DuplicateNodeId NobodyAnswered>JoinTimedOut

@@ -1,9 +1,9 @@
-//! Lets etcdctl 3.4 in: asked about one endpoint (`endpoint status`, `hashkv`, `defrag`) it sends the whole URL as
-//! `:authority`, with `http://` before the host, which the HTTP/2 library refuses as malformed.
+//! A workaround for etcdctl 3.4. For single-endpoint commands (`endpoint status`, `hashkv`, `defrag`) it sends the
+//! whole URL, including `http://`, as `:authority`. The HTTP/2 library rejects that as malformed.
 //!
-//! The slashes are replaced on the way in, before the headers are decoded. HPACK (RFC 7541) makes this a change of two
-//! bytes: each character is put in place of one whose Huffman code is as long, so that no length changes, neither of
-//! the frame nor of the string nor in the table that both sides keep. Nobody looks at the authority here.
+//! This module rewrites the prefix before the headers are decoded. In HPACK (RFC 7541) that changes two bytes. The
+//! replacement has a Huffman code of the same length, so the lengths of the frame, the string and the dynamic table
+//! entry stay the same. This server never reads the authority.
 
 use std::{
     io,
@@ -18,33 +18,33 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEAD_BYTES: usize = 9;
 const HEADERS: u8 = 1;
 
-/// “A literal, to be remembered, of the name `:authority`” (RFC 7541, 6.2.1 and appendix A).
+/// A literal header field with incremental indexing, named `:authority` (RFC 7541, 6.2.1 and appendix A).
 const AUTHORITY: u8 = 0x41;
-/// The bit of a length that says “in Huffman's code”.
+/// The flag in a string length that marks Huffman coding.
 const HUFFMAN: u8 = 0x80;
-/// `http://` in that code; one more bit, which is 0, stands at the head of the next byte.
+/// `http://` in Huffman code. Its last bit, a 0, is the first bit of the next byte.
 const HTTP_SLASHES: [u8; 5] = [0x9d, 0x29, 0xae, 0xe3, 0x0c];
-/// `httpB--`, as long.
+/// `httpB--`, whose code has the same length.
 const HTTP_DASHES: [u8; 5] = [0x9d, 0x29, 0xae, 0xea, 0xcb];
-/// Name, length, and the code with its last bit.
+/// The name byte, the length byte, and the code including its last bit.
 const PATTERN_BYTES: usize = 2 + HTTP_SLASHES.len() + 1;
 
-/// A connection whose authorities are mended.
+/// A stream that rewrites malformed `:authority` headers as they are read.
 pub(super) struct Mended<S> {
     stream: S,
     place: Place,
 }
 
-/// Where in the connection the next byte stands.
+/// The position of the next byte in the HTTP/2 framing.
 #[derive(Debug, PartialEq, Eq)]
 enum Place {
     /// In the preface.
     Preface(usize),
-    /// In a frame's head.
+    /// In a frame header.
     Head([u8; FRAME_HEAD_BYTES], usize),
-    /// In a frame of this kind, with so many bytes to go.
+    /// In a payload: the frame type and the remaining bytes.
     Payload(u8, usize),
-    /// No HTTP/2.
+    /// The connection is not HTTP/2.
     Other,
 }
 
@@ -55,8 +55,8 @@ impl<S> Mended<S> {
 }
 
 impl Place {
-    /// Follows the bytes that came, and mends what is to be. A pattern that two reads cut in two is left as it is: heads
-    /// of requests come in one piece.
+    /// Advances over received bytes and rewrites any match. A pattern split across two reads is left alone, because
+    /// request headers arrive in one read.
     fn follow(&mut self, mut bytes: &mut [u8]) {
         while !bytes.is_empty() {
             let taken = match self {
@@ -169,7 +169,7 @@ mod tests {
         let mut bytes = sent.concat();
         Place::Preface(0).follow(&mut bytes);
         assert_eq!(bytes, wanted.concat());
-        // However the reads cut the frames, as long as they do not cut the pattern.
+        // Reads may split the frames anywhere except inside the pattern.
         let mut bytes = sent.concat();
         let (mut place, at) = (Place::Preface(0), bytes.len() - authority(HTTP_SLASHES).len());
         let (first, last) = bytes.split_at_mut(at);
@@ -187,3 +187,5 @@ mod tests {
         assert_eq!((bytes, place), (before, Place::Other));
     }
 }
+
+//~ Mended>AuthorityRewriter Place>Position place>cursor follow>advance mend>rewrite piece>chunk

@@ -1,4 +1,4 @@
-//! What a process leaves to the next one over a restart, by way of systemd's file descriptor store.
+//! Hands connections to the next process across a restart, through systemd's file descriptor store.
 
 use std::{
     io,
@@ -18,18 +18,18 @@ use tokio::{
 
 use crate::{context::Context, notify};
 
-/// The parcel's name in the store.
+/// The name of the descriptor bundle in systemd's store.
 const PARCEL: &str = "handover";
-/// The name of listening sockets that came in a parcel.
+/// The name under which listening sockets from the bundle are registered.
 const LISTENING: &str = "handed-over";
-/// After so long players have run dry, and the others' logs have gone on without this node's: connections are ended.
+/// Older connections are closed. By then, players' buffers are empty and the other nodes' mount logs have moved on.
 const AGE_MAX_S: i64 = 40;
-/// How long the store is given to come up to what the process before knew. It is on this disk; a leader has to say that it counts.
+/// How long to wait for the store to reach the previous process's revision. The entries are on disk, but a leader must
+/// confirm that they are committed.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
-/// How often that is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// A parcel's state. Its descriptors are the listening sockets, then the connections.
+/// The serialized state in a bundle. The bundle's descriptors are the listening sockets, then the connections.
 #[derive(Serialize, Deserialize)]
 struct Manifest {
     since_boot_s: i64,
@@ -37,11 +37,11 @@ struct Manifest {
     air: Saved,
 }
 
-/// Puts the node's listeners and sources into the store.
+/// Saves the node's listener and source connections in systemd's store.
 pub(super) async fn leave(context: &Context) -> io::Result<()> {
     let mut air = context.http.handover.collect(context.http.on_air.clone(), || context.raft.catalog()).await?;
     let (listeners, sources) = (air.count(Role::Listener), air.count(Role::Source));
-    // Those of a socket unit stay open anyway.
+    // Sockets of a socket unit stay open anyway.
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));
     let (listening, mut descriptors): (_, Vec<_>) = own.unzip();
     descriptors.append(&mut air.sockets);
@@ -55,13 +55,14 @@ pub(super) async fn leave(context: &Context) -> io::Result<()> {
     Ok(())
 }
 
-/// What the process before left, if anything. Its listening sockets on `wanted` are among the [`inherited`] ones then.
+/// Loads the previous process's state, if any. Its listening sockets on `wanted` are added to the [`inherited`]
+/// sockets.
 pub(super) async fn receive(wanted: Vec<SocketAddr>) -> Saved {
     let Some(parcel) = inherited::take(PARCEL).pop() else { return Saved::default() };
     let opened = spawn_blocking(move || open(&parcel, &wanted)).await;
     notify::forget(PARCEL);
     opened.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|error| {
-        tracing::warn!(%error, "listeners and sources of the process before cannot be taken over; they have to connect anew");
+        tracing::warn!(%error, "cannot take over listeners and sources from the previous process; they must reconnect");
         Saved::default()
     })
 }
@@ -76,30 +77,32 @@ fn open(parcel: &OwnedFd, wanted: &[SocketAddr]) -> io::Result<Saved> {
     }
     let age_s = since_boot_s().saturating_sub(manifest.since_boot_s);
     if age_s > AGE_MAX_S {
-        return Err(io::Error::other(format!("it ended {age_s} s ago")));
+        return Err(io::Error::other(format!("the previous process exited {age_s} s ago")));
     }
     manifest.air.sockets = descriptors.collect();
     Ok(manifest.air)
 }
 
-/// The front has the listening sockets that came in the parcel: they close with it.
+/// Drops the spare handles of the inherited listening sockets, so that the sockets close with the HTTP server.
 pub(super) fn finish() {
     drop(inherited::take(LISTENING));
 }
 
-/// Waits until this node knows the mounts, and the passwords, that the process before knew.
+/// Waits until this node knows all mounts and passwords that the previous process knew.
 pub(super) async fn catch_up(context: &Context, saved: &Saved) {
-    // A new revision alone wakes nobody.
+    // Poll, because a revision change alone sends no notification.
     let caught_up = async {
         while context.raft.catalog().revision < saved.revision {
             sleep(LOOK_EVERY).await;
         }
     };
     if timeout(CATCH_UP_LIMIT, caught_up).await.is_err() {
-        tracing::warn!("the store is behind what the process before knew; connections to its newest mounts may end");
+        tracing::warn!("the store has not reached the previous process's revision; connections to recently created mounts may be closed");
     }
 }
 
 fn since_boot_s() -> i64 {
     clock_gettime(ClockId::Boottime).tv_sec
 }
+
+//~ PARCEL>BUNDLE_NAME CATCH_UP_LIMIT>CATCH_UP_TIMEOUT LOOK_EVERY>POLL_INTERVAL leave>save

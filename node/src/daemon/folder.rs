@@ -1,5 +1,5 @@
-//! The data folder's lock: one daemon at a time has it, for as long as its process lives. A successor that is started before
-//! the last one has ended waits for it, and finds everything free.
+//! The data directory's lock, held by one daemon for the life of its process. A new daemon waits for the previous one
+//! to exit, so it also finds the ports free.
 
 use std::{
     fs::{File, OpenOptions, Permissions},
@@ -17,29 +17,28 @@ use rustix::{
 
 use super::StartError;
 
-/// The file's name in the data folder. It stays there: who removed it could lock another one.
+/// The lock file. It is never deleted, because two processes could then lock different files.
 const FILE: &str = "lock";
 
-/// How long a daemon that ends is waited for: it takes at most fifteen seconds (`watchdog::Ending`).
+/// How long to wait for the previous daemon. Its shutdown takes at most 15 seconds (see `watchdog`).
 const PATIENCE: Duration = Duration::from_secs(17);
 
-/// How often it is looked at meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Who can open the file can lock it, and no daemon would start any more: it is its owner's alone.
+/// Owner only. Any user who can open the file could lock it and keep the daemon from starting.
 const MODE: u32 = 0o600;
 
-/// The longest number that is read from the file.
+/// The most bytes read for the holder's process id.
 const NUMBER_BYTES_MAX: u64 = 16;
 
-/// The lock; free again when this is dropped, or the process ends in whatever way.
+/// The lock is released on drop, or when the process exits for any reason.
 #[derive(Debug)]
 pub(super) struct FolderLock {
     _file: File,
 }
 
 impl FolderLock {
-    /// Takes the lock, and waits for who has it. The folder is made if missing.
+    /// Takes the lock, waiting for its current holder. Creates the directory if it is missing.
     pub(super) async fn take(data_dir: &Path) -> Result<Self, StartError> {
         Self::take_within(data_dir, PATIENCE).await
     }
@@ -50,7 +49,7 @@ impl FolderLock {
         let mut open = OpenOptions::new();
         open.read(true).write(true).create(true).truncate(false).mode(MODE);
         let mut file = open.open(data_dir.join(FILE)).map_err(failed)?;
-        // One that an earlier version made is open to all.
+        // Earlier versions created the file readable by everyone.
         file.set_permissions(Permissions::from_mode(MODE)).map_err(failed)?;
         let deadline = Instant::now() + patience;
         let mut told = false;
@@ -58,9 +57,9 @@ impl FolderLock {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => break,
                 Err(Errno::WOULDBLOCK) => {}
-                // Some file systems know no locks.
+                // Some file systems do not support locks.
                 Err(error) => {
-                    tracing::warn!(%error, dir = %data_dir.display(), "the data folder cannot be locked: see that no second \
+                    tracing::warn!(%error, dir = %data_dir.display(), "cannot lock the data directory: make sure that no second \
                         autoradio-node uses it");
                     return Ok(Self { _file: file });
                 }
@@ -70,22 +69,22 @@ impl FolderLock {
                 return Err(StartError::FolderInUse { dir: data_dir.into(), holder, waited: patience });
             }
             if !told {
-                tracing::info!("{holder} has {} still; waiting until it has ended", data_dir.display());
+                tracing::info!("{holder} still uses {}; waiting for it to exit", data_dir.display());
                 told = true;
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
-        // For who waits for this one: what it says is not needed for the lock itself.
+        // The process id only improves a waiting daemon's message. The lock works without it.
         let written =
             file.rewind().and_then(|()| file.set_len(0)).and_then(|()| writeln!(file, "{}", std::process::id()));
         if let Err(error) = written {
-            tracing::debug!(%error, "the lock does not say whose it is");
+            tracing::debug!(%error, "cannot write the process id to the lock file");
         }
         Ok(Self { _file: file })
     }
 }
 
-/// Who has the lock, as far as the file says it.
+/// Describes the lock's holder from the process id in the file.
 fn holder(file: &mut File) -> String {
     let mut text = String::new();
     let read = file.rewind().and_then(|()| file.take(NUMBER_BYTES_MAX).read_to_string(&mut text));
@@ -113,7 +112,7 @@ mod tests {
         successor.await.unwrap().unwrap();
     }
 
-    /// Any user of the machine could hold the lock, and the daemon did not start after its next end.
+    /// Otherwise any local user could take the lock and block the daemon's next start.
     #[tokio::test]
     async fn nobody_else_can_lock_the_folder() {
         let dir = tempfile::tempdir().unwrap();
@@ -124,3 +123,5 @@ mod tests {
         assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, MODE);
     }
 }
+
+//~ FolderLock>DataDirLock PATIENCE>LOCK_TIMEOUT patience>max_wait LOOK_EVERY>POLL_INTERVAL told>logged a_successor_waits_and_says_for_whom>second_daemon_waits_and_names_the_holder

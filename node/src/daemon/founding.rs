@@ -1,5 +1,5 @@
-//! How a node came to be: kept in a file from before its first start until the log says it, so that a crash on the
-//! way is made up for by starting again.
+//! A new node's bootstrap record. It is stored before the first start and deleted once the Raft log holds the same
+//! facts, so a restart recovers from a crash in between.
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 /// The file's name in the data folder.
 const FILE: &str = "birth.json";
 
-/// A member as it is known at birth.
+/// A member as known at bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FirstMember {
     /// Its id.
@@ -25,14 +25,14 @@ pub struct FirstMember {
     pub peer_url: String,
 }
 
-/// How a node came to be.
+/// The bootstrap record: how a node created or joined its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Founding {
-    /// Who it is.
+    /// The node's cluster id and node id.
     pub identity: Identity,
-    /// Whether it is one of the first members of a new cluster, which `members` are; otherwise it joined these.
+    /// True if `members` are creating a new cluster, false if this node joined them.
     pub founder: bool,
-    /// The members that are known.
+    /// The members known at bootstrap.
     pub members: Vec<FirstMember>,
 }
 
@@ -45,8 +45,8 @@ impl Founding {
             .expect("the list has the node's own name")
     }
 
-    /// A new cluster of a list that all its members were given (etcd's static bootstrap): each computes the same ids.
-    /// `None` where `name` is not in the list.
+    /// A new cluster from a list that every member was given (etcd's static bootstrap). Each member computes the same
+    /// ids. Returns `None` if `name` is not in the list.
     #[must_use]
     pub fn listed(token: &str, list: &[(String, String)], name: &str) -> Option<Self> {
         let mut sorted = list.to_vec();
@@ -98,10 +98,10 @@ impl Founding {
         }
     }
 
-    /// Writes the file, whole or not at all, and on the disk when this returns.
+    /// Writes the file atomically and syncs it to disk.
     ///
     /// # Errors
-    /// The system's.
+    /// The file cannot be written or synced.
     pub fn store(&self, data_dir: &Path) -> std::io::Result<()> {
         std::fs::create_dir_all(data_dir)?;
         let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
@@ -111,10 +111,10 @@ impl Founding {
         std::fs::File::open(data_dir)?.sync_all()
     }
 
-    /// Removes the file: the log says it all now.
+    /// Deletes the file once the Raft log holds the same facts.
     ///
     /// # Errors
-    /// The system's.
+    /// The file cannot be deleted.
     pub fn forget(data_dir: &Path) -> std::io::Result<()> {
         match std::fs::remove_file(path(data_dir)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
@@ -127,7 +127,8 @@ fn path(data_dir: &Path) -> PathBuf {
     data_dir.join(FILE)
 }
 
-/// The first eight bytes of a hash over the parts (each with its length, so that no two lists are alike), never 0.
+/// Derives a nonzero id from the first eight bytes of a hash. Each part is length-prefixed, so different lists hash
+/// differently.
 fn number(parts: &[&[u8]]) -> u64 {
     let mut hash = Sha256::new();
     for part in parts {
@@ -135,7 +136,7 @@ fn number(parts: &[&[u8]]) -> u64 {
         hash.update(part);
     }
     let digest: [u8; 32] = hash.finalize().into();
-    let first = digest.first_chunk::<8>().expect("32 bytes have 8 first ones");
+    let first = digest.first_chunk::<8>().expect("the digest has 32 bytes");
     u64::from_be_bytes(*first).max(1)
 }
 
@@ -177,3 +178,5 @@ mod tests {
         assert_eq!(Founding::load(&data).unwrap(), None);
     }
 }
+
+//~ Founding>Bootstrap number>derive_id birth>record all_of_a_list_compute_the_same_cluster_in_any_order>listed_members_compute_the_same_ids_in_any_order it_comes_back_from_its_file_and_is_forgotten>record_is_stored_loaded_and_deleted

@@ -1,5 +1,4 @@
-//! `/health`, as etcd answers it: whether a linearizable read can be had, or with `?serializable=true` whether this node
-//! alone is well.
+//! etcd's `/health`. It checks that a linearizable read succeeds. With `?serializable=true` it checks only this node.
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_etcd::alarm_name;
@@ -13,16 +12,16 @@ use serde_json::json;
 
 use crate::context::Context;
 
-/// What is asked.
+/// The query parameters of `/health`.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Asked {
     serializable: bool,
-    /// Alarms that do not count, by etcd's names.
+    /// etcd's names of the alarms to ignore.
     exclude: Vec<String>,
 }
 
 impl Asked {
-    /// As etcd reads it: words that it does not know are no fault.
+    /// Parses the query. Unknown parameters are ignored, as in etcd.
     fn of(query: &str) -> Self {
         let words = || query.split('&');
         let exclude = words().filter_map(|word| word.strip_prefix("exclude=")).map(str::to_owned).collect();
@@ -36,13 +35,13 @@ pub(super) async fn health(State(context): State<Context>, RawQuery(query): RawQ
     let (code, healthy) = if reason.is_empty() {
         (StatusCode::OK, "true")
     } else {
-        tracing::debug!(reason, "/health says no");
+        tracing::debug!(reason, "/health reports unhealthy");
         (StatusCode::SERVICE_UNAVAILABLE, "false")
     };
     (code, Json(json!({ "health": healthy, "reason": reason }))).into_response()
 }
 
-/// What is wrong, in etcd's words; empty when nothing is.
+/// The failure reason in etcd's wording, or an empty string if healthy.
 async fn reason(context: &Context, asked: &Asked) -> String {
     const NO_LEADER: &str = "RAFT NO LEADER";
     let status = context.raft.status();
@@ -50,7 +49,7 @@ async fn reason(context: &Context, asked: &Asked) -> String {
         return format!("RANGE ERROR:{fatal}");
     }
     let alarms = context.raft.read(autoradio_machine::Machine::alarms);
-    // This node's own disk, as long as it has no room; no alarm that somebody has to disarm.
+    // A full local disk is reported as NOSPACE while it lasts. Unlike a real alarm, it needs no disarming.
     let full = context.raft.space().full.then(|| alarm_name(autoradio_machine::AlarmKind::NoSpace));
     let mut standing = full.into_iter().chain(alarms.iter().map(|alarm| alarm_name(alarm.kind)));
     if let Some(name) = standing.find(|name| !asked.exclude.iter().any(|excluded| excluded == name)) {
@@ -83,3 +82,5 @@ mod tests {
         }
     }
 }
+
+//~ Asked>HealthQuery asked>params standing>active

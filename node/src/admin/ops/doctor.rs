@@ -1,4 +1,4 @@
-//! Gathers what [`diagnose`] judges: from all nodes and from the outside, at once.
+//! Collects the input of [`diagnose`] from all nodes and from public DNS, concurrently.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -22,21 +22,21 @@ use tonic::{Code, Status};
 
 use crate::{admin::settings::word, context::Context};
 
-/// How long a node may take: what it asks has five seconds at most.
+/// Timeout for one node's report. The node's own probes take at most five seconds.
 const EXAMINE_LIMIT: Duration = Duration::from_secs(8);
-/// How long the outside may take, with servers that do not answer.
+/// Timeout for the delegation lookup. It allows for unresponsive name servers.
 const LOOKUP_LIMIT: Duration = Duration::from_secs(20);
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 
-/// `resolver`: an address, or empty for the system's.
+/// Runs all checks. `resolver` is an IP address, or empty to use the system's resolvers.
 pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply, Status> {
     let resolver = (!resolver.is_empty()).then(|| resolver.parse()).transpose();
-    let resolver = resolver.map_err(|_| Status::invalid_argument("the resolver is no address, such as 192.0.2.53"))?;
+    let resolver = resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
     let view = context.view.now();
     let nodes = join_all(view.catalog.members.keys().map(|node| examined(context, *node)));
     let outside = async {
         let found = timeout(LOOKUP_LIMIT, delegation(resolver, view.settings.domain()?)).await;
-        Some(found.unwrap_or_else(|_| Err("no answer in time".into())))
+        Some(found.unwrap_or_else(|_| Err("timed out".into())))
     };
     let (nodes, outside) = tokio::join!(nodes, outside);
     let findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
@@ -70,7 +70,7 @@ fn links(view: &ClusterView) -> Vec<LinkInfo> {
 
 async fn examined(context: &Context, node: NodeId) -> (NodeId, Examined) {
     let asked_ms = now_ms();
-    let answer = timeout(EXAMINE_LIMIT, ask(context, node)).await.unwrap_or_else(|_| Err("no answer in time".into()));
+    let answer = timeout(EXAMINE_LIMIT, ask(context, node)).await.unwrap_or_else(|_| Err("timed out".into()));
     (node, Examined { asked_ms: (asked_ms, now_ms()), answer })
 }
 
@@ -85,7 +85,7 @@ async fn ask(context: &Context, node: NodeId) -> Result<Examination, String> {
         };
         client.examine(ExamineRequest {}).await.map_err(why)?.into_inner()
     };
-    serde_json::from_str(&reply.json).map_err(|error| format!("its answer cannot be read: {error}"))
+    serde_json::from_str(&reply.json).map_err(|error| format!("invalid response: {error}"))
 }
 
 async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation, String> {
@@ -99,7 +99,7 @@ async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation
             text.lines().filter_map(named).collect()
         }
     };
-    let mut why = format!("{RESOLV_CONF} names no resolver");
+    let mut why = format!("{RESOLV_CONF} lists no name server");
     for resolver in resolvers {
         match lookup::delegation(resolver, domain).await {
             Ok(found) => return Ok(found),
@@ -108,3 +108,5 @@ async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation
     }
     Err(why)
 }
+
+//~ EXAMINE_LIMIT>EXAMINE_TIMEOUT LOOKUP_LIMIT>LOOKUP_TIMEOUT examined>examine_node ask>request_examination heard>report

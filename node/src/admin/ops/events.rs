@@ -1,4 +1,4 @@
-//! The events of all nodes as one stream. Where some are missing, it says so.
+//! Merges the events of all nodes into one stream, with a notice wherever events are missing.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -27,12 +27,12 @@ use crate::{
     context::Context,
 };
 
-/// Who follow at once. Each has a stream from every node.
+/// Limits concurrent subscribers. Each one holds a stream from every node.
 static FOLLOWERS: Semaphore = Semaphore::const_new(16);
-/// Events that wait for who follows them; more are dropped, and counted in a notice. Waiting instead would fill the window of
-/// the connection that sound takes too.
+/// Events queued for one subscriber. Further events are dropped and counted in a notice. Backpressure would fill the
+/// flow-control window of a connection that also carries audio.
 const WAITING_MAX: usize = 4_096;
-/// How often members and the follower's permission are looked at.
+/// How often the member list and the subscriber's permission are checked.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const CALL_LIMIT: Duration = Duration::from_secs(5);
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
@@ -40,10 +40,10 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::fr
 pub(super) type Merged = ReceiverStream<Result<EventInfo, Status>>;
 type Sink = mpsc::Sender<Result<EventInfo, Status>>;
 
-/// All events from now on, until the stream is dropped, the node stops, or who asks may look no more.
+/// Streams new events until the stream is dropped, the node stops, or the caller loses permission.
 pub(super) fn follow(context: Context, asker: Asker) -> Result<Merged, Status> {
     let place = FOLLOWERS.try_acquire();
-    let place = place.map_err(|_| Status::resource_exhausted("too many follow the events here; ask another node"))?;
+    let place = place.map_err(|_| Status::resource_exhausted("too many event subscribers on this node; use another node"))?;
     let (sink, merged) = mpsc::channel(WAITING_MAX);
     context.tasks.clone().spawn(async move {
         tokio::select! {
@@ -94,7 +94,7 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
                 }
             }
         }
-        is_missed = is_missed || notice("its events cannot be had; trying again");
+        is_missed = is_missed || notice("cannot receive its events; retrying");
         sleep(backoff.step()).await;
     }
 }
@@ -106,3 +106,5 @@ async fn call(context: &Context, node: NodeId) -> Option<Announcements> {
     let mut client = context.peers.client(node).ok()?;
     Some(timeout(CALL_LIMIT, client.announcements(AnnouncementsRequest {})).await.ok()?.ok()?.into_inner().boxed())
 }
+
+//~ FOLLOWERS>SUBSCRIBERS WAITING_MAX>QUEUED_EVENTS_MAX LOOK_EVERY>POLL_INTERVAL CALL_LIMIT>CALL_TIMEOUT Merged>EventStream place>permit is_missed>outage_reported

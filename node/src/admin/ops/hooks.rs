@@ -1,4 +1,4 @@
-//! Changes to the list of hooks.
+//! Adds and deletes webhooks.
 
 use autoradio_cluster::{caller::Asker, raft::RaftHandle};
 use autoradio_machine::{HOOKS_KEY, Hook, Op, PutRequest, TxnRequest};
@@ -12,7 +12,7 @@ use crate::admin::{
     settings::{of_word, word},
 };
 
-/// A hook as it may be shown.
+/// Describes a webhook without the secrets in its URL.
 pub(super) fn info(hook: &Hook) -> HookInfo {
     HookInfo { id: hook.id, event: word(&hook.event), url: redact::bare_url(&hook.url) }
 }
@@ -23,7 +23,7 @@ pub(super) async fn add(raft: &RaftHandle, asker: &Asker, wanted: &HookInfo) -> 
     let url = Url::parse(&wanted.url).map_err(no_url)?.to_string();
     let add = |hooks: &mut Vec<Hook>, id| {
         if let Some(same) = hooks.iter().find(|hook| hook.event == event && hook.url == url) {
-            return Err(Status::already_exists(format!("hook {} does that already", same.id)));
+            return Err(Status::already_exists(format!("hook {} already has this event and URL", same.id)));
         }
         let hook = Hook { id, event, url: url.clone() };
         hooks.push(hook.clone());
@@ -35,12 +35,12 @@ pub(super) async fn add(raft: &RaftHandle, asker: &Asker, wanted: &HookInfo) -> 
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, id: u64) -> Result<HookInfo, Status> {
     let delete = |hooks: &mut Vec<Hook>, _| match hooks.iter().position(|hook| hook.id == id) {
         Some(at) => Ok(hooks.remove(at)),
-        None => Err(Status::not_found(format!("no hook {id}; radioctl hook list shows those there are"))),
+        None => Err(Status::not_found(format!("no hook {id}; list hooks with: radioctl hook list"))),
     };
     change(raft, asker, delete).await
 }
 
-/// `change` is given the list, and an id that no hook ever had: the store's revision.
+/// Edits the webhook list with compare-and-swap. `change` receives the list and an unused id (the store revision).
 async fn change(
     raft: &RaftHandle,
     asker: &Asker,
@@ -56,5 +56,5 @@ async fn change(
             return Ok(info(&changed));
         }
     }
-    Err(Status::aborted("the hooks were changed by others at the same time; try again"))
+    Err(Status::aborted("another client changed the hooks at the same time; try again"))
 }

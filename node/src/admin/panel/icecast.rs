@@ -20,7 +20,7 @@ pub(super) async fn serve(call: &Call, command: &str) -> Page {
         call.may_change()?;
     } else if !READING.contains(&command) {
         let known = [&READING[..], &CHANGING].concat().join(", ");
-        return Err(Status::invalid_argument(format!("Unrecognised command; there are metadata, {known}, all in XML")));
+        return Err(Status::invalid_argument(format!("Unrecognised command; supported commands (all XML): metadata, {known}")));
     }
     let mount = call.head.parameter("mount").map(MountName::parse).transpose().map_err(|_| no_source())?;
     let login = login(call, mount.as_ref()).await?;
@@ -79,7 +79,7 @@ async fn move_clients(call: &Call, asker: &Asker, mount: &MountName) -> Result<S
     Ok(response(&format!("Clients moved from {mount} to {other}"), true))
 }
 
-/// As `radioctl edit-mount --fallback`; an empty one clears it.
+/// Works like `radioctl edit-mount --fallback`. An empty value clears the fallback.
 async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<String, Status> {
     let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
     let changed = mounts::change(&call.context.raft, asker, name, |mount| {
@@ -90,3 +90,5 @@ async fn set_fallback(call: &Call, asker: &Asker, name: &MountName) -> Result<St
     changed.await?;
     Ok(response("Fallback configured", true))
 }
+
+//~ READING>READ_COMMANDS CHANGING>WRITE_COMMANDS

@@ -1,4 +1,4 @@
-//! A mount's listeners at all nodes that live.
+//! Lists, disconnects and moves a mount's listeners on all reachable nodes.
 
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ use tonic::Status;
 
 use super::Call;
 
-/// How long a node may take, for all its pages.
+/// Timeout for one node to return all its pages.
 const NODE_LIMIT: Duration = Duration::from_secs(5);
 
-/// All of them, those who came first on top. Without those of a node that does not answer: it has most likely just died, with them.
+/// Lists the listeners, longest connected first. A node that does not respond is skipped: it has probably died, and its
+/// listeners with it.
 pub(super) async fn list(call: &Call, mount: &MountName) -> Vec<Listener> {
     let (replies, _silent) = ask_all(call, mount, &Action::ListAfter(0)).await;
     let listener = |ListenerInfo { id, ip, user_agent, connected_s }| Listener { id, ip, user_agent, connected_s };
@@ -25,21 +26,21 @@ pub(super) async fn list(call: &Call, mount: &MountName) -> Vec<Listener> {
     all
 }
 
-/// Disconnects or moves listeners; how many.
+/// Disconnects or moves listeners. Returns how many were affected.
 pub(super) async fn order(call: &Call, mount: &MountName, action: Action) -> Result<u32, Status> {
     let (replies, silent) = ask_all(call, mount, &action).await;
     let affected = replies.iter().map(|reply| reply.affected).sum();
-    tracing::info!(%mount, from = %call.client.address, ?action, affected, "a panel's order to listeners");
+    tracing::info!(%mount, from = %call.client.address, ?action, affected, "applied a panel command to listeners");
     if silent.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
         return Ok(affected);
     }
     Err(Status::unavailable(format!(
-        "done for {affected} listeners, but {} did not answer; try again",
+        "applied to {affected} listeners, but {} did not respond; try again",
         silent.join(", ")
     )))
 }
 
-/// The answers, and the names of the nodes that gave none.
+/// Returns the responses, and the names of the nodes that did not respond.
 async fn ask_all(call: &Call, mount: &MountName, action: &Action) -> (Vec<ListenersReply>, Vec<String>) {
     let view = &call.view;
     let nodes: Vec<NodeId> =
@@ -47,11 +48,11 @@ async fn ask_all(call: &Call, mount: &MountName, action: &Action) -> (Vec<Listen
     let answers = join_all(nodes.iter().map(|node| timeout(NODE_LIMIT, ask(call, *node, mount, action.clone())))).await;
     let (mut replies, mut silent) = (Vec::new(), Vec::new());
     for (node, answer) in nodes.into_iter().zip(answers) {
-        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer"))) {
+        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timed out"))) {
             Ok(pages) => replies.extend(pages),
             Err(status) => {
                 let node = node_label(view, node);
-                tracing::info!(%mount, node, "its listeners are not known to a panel: {}", status.message());
+                tracing::info!(%mount, node, "panel request for the node's listeners failed: {}", status.message());
                 silent.push(node);
             }
         }
@@ -78,3 +79,5 @@ async fn ask(call: &Call, node: NodeId, mount: &MountName, action: Action) -> Re
     }
     Ok(pages)
 }
+
+//~ NODE_LIMIT>NODE_TIMEOUT order>apply_action ask_all>request_all ask>request_pages silent>unreachable _silent>_unreachable

@@ -1,4 +1,4 @@
-//! Whom a panel speaks for: a mount, by its password, or a user of the cluster.
+//! Authenticates a panel request by a mount's password or as a cluster user.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,11 @@ use tonic::Status;
 use super::{Call, no_source};
 use crate::admin::error::{from_raft, from_refusal};
 
-/// Where no mount is named, so many hashes that take their time are tried: nobody can have a thousand checked by one request.
+/// Slow password hashes tried when a request names no mount. Without a limit, one request could trigger a thousand
+/// checks.
 const SLOW_HASHES_MAX: usize = 2;
 
-/// Who asks, and the mounts that are his.
+/// The authenticated caller and the mounts that they may manage.
 pub(super) struct Login {
     pub(super) asker: Asker,
     pub(super) mounts: Vec<MountName>,
@@ -35,7 +36,7 @@ fn scope_of(catalog: &Catalog, name: &MountName, mount: &Mount) -> Vec<MountName
     related.chain(mount.named_mounts()).cloned().collect()
 }
 
-/// Checks the request's password: for one mount, or for whichever it fits.
+/// Checks the request's password against the mount `only`, or against all mounts if that is `None`.
 pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login, Status> {
     let by_query = || call.head.parameter("pass").map(|password| (ADMIN.to_owned(), password.to_owned()));
     let (user, password) = call.head.basic_auth().or_else(by_query).ok_or_else(unknown)?;
@@ -46,7 +47,7 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
     }
     let (from, raft, mut slow) = (call.client.address, &call.context.raft, 0..SLOW_HASHES_MAX);
     let his = || asked.iter().filter(|(_, mount)| user == mount.username || user == ADMIN);
-    // Mounts that were imported with one password have one hash.
+    // Mounts imported with the same password share one hash.
     let mut tried = BTreeSet::new();
     for (name, mount) in his() {
         if !tried.insert(&mount.password_hash) || !(password::is_quick(&mount.password_hash) || slow.next().is_some()) {
@@ -77,7 +78,9 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
     });
     let mounts = his.await.map_err(|refusal| from_refusal(&refusal))?;
     match only {
-        Some(name) if mounts.is_empty() => Err(Status::permission_denied(format!("{user} is no operator of {name}"))),
+        Some(name) if mounts.is_empty() => Err(Status::permission_denied(format!("{user} is not an operator of {name}"))),
         _ => Ok(Login { asker, mounts }),
     }
 }
+
+//~ unknown>unauthenticated his#0>user_mounts his#3>permitted asked>candidates

@@ -1,4 +1,5 @@
-//! Icecast's and SHOUTcast's pages for stations' panels, on the front's port: any node answers for the whole cluster.
+//! Icecast's and SHOUTcast's admin pages, used by station control panels. Any node responds for the whole cluster on
+//! its HTTP port.
 
 mod icecast;
 mod listeners;
@@ -25,7 +26,7 @@ use tonic::{Code, Status};
 use super::service::view_now;
 use crate::context::Context;
 
-/// A page with its MIME type, or why there is none.
+/// A page's MIME type and body, or the error.
 type Page = Result<(&'static str, String), Status>;
 
 /// A panel's request.
@@ -37,7 +38,7 @@ struct Call {
 }
 
 impl Call {
-    /// These mounts, as far as there are such.
+    /// Returns the stations for these mounts. Unknown mounts are skipped.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
         let logs = Logs::of_these(&self.view, names);
         let (shows, now_ms) = (self.context.http.on_air.shows(), self.context.peers.keyring().time().now_ms());
@@ -51,11 +52,12 @@ impl Call {
         self.stations(std::slice::from_ref(name)).pop().ok_or_else(no_source)
     }
 
-    /// Browsers remember passwords, and would send them for a link on anybody's page.
+    /// Rejects changes triggered from a web page (CSRF). Browsers send a remembered password for a link on any site.
     fn may_change(&self) -> Result<(), Status> {
         let is_from_a_page = match self.head.header("sec-fetch-site") {
             Some(site) => site != "none",
-            // Over plain HTTP a browser need not say where the link was; but only browsers ask for an upgrade, or for languages.
+            // Over plain HTTP, browsers need not send the referring site. They are recognized by headers that only
+            // browsers send.
             None => {
                 let has = |name| self.head.header(name).is_some();
                 let is_browser = has("upgrade-insecure-requests")
@@ -64,18 +66,18 @@ impl Call {
             }
         };
         match is_from_a_page || self.head.method == "HEAD" {
-            true => Err(Status::permission_denied("nothing is changed by HEAD, or for a link on a web page")),
+            true => Err(Status::permission_denied("changes are not accepted from HEAD requests or from links on web pages")),
             false => Ok(()),
         }
     }
 }
 
-/// In Icecast's words.
+/// The error for an unknown mount, in Icecast's wording.
 fn no_source() -> Status {
     Status::invalid_argument("Source does not exist")
 }
 
-/// The pages.
+/// Routes for the admin pages.
 pub(crate) fn panels(context: Context) -> Router {
     let paths = SHOUTCAST_PAGES.into_iter().chain(["/admin.cgi", "/admin/{command}"]);
     paths.fold(Router::new(), |router, path| router.route(path, get(serve))).with_state(context)
@@ -100,7 +102,7 @@ async fn serve(
         (header::CACHE_CONTROL, "no-store"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CONTENT_SECURITY_POLICY, "default-src 'none'"),
-        // With `*`, browsers show scripts nothing that they fetched with a remembered password.
+        // With `*`, browsers do not let scripts read responses fetched with a remembered password.
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
     ];
     let mut answer = (status, headers, body).into_response();
@@ -119,3 +121,5 @@ fn http_status(code: Code) -> StatusCode {
         _ => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
+
+//~ Call>PanelRequest

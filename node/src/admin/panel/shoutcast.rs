@@ -1,4 +1,4 @@
-//! SHOUTcast's pages, and the modes of its `admin.cgi` but `updinfo`, which the front takes.
+//! SHOUTcast's status pages and `admin.cgi`. The HTTP server handles the `updinfo` mode itself.
 
 use autoradio_http::{alias, panel::rules::shoutcast};
 use autoradio_icy::xml::XML;
@@ -8,13 +8,13 @@ use tonic::Status;
 use super::{Call, Page, icecast, listeners, login::login};
 
 const JSON: &str = "application/json";
-/// The page of `viewjson` that has the listeners alone.
+/// The `viewjson` page that contains only the listeners.
 const LISTENERS_PAGE: &str = "3";
 
 pub(super) async fn serve(call: &Call) -> Page {
     let mount = alias::meant(&call.view.catalog, &call.head).ok_or_else(|| {
         Status::not_found(
-            "say which mount with mount=/PATH, or give it this stream id: radioctl edit-mount /PATH --sid 1",
+            "select a mount with mount=/PATH, or assign this stream id to one: radioctl edit-mount /PATH --sid 1",
         )
     })?;
     let station = call.station(&mount)?;
