@@ -1,4 +1,4 @@
-//! From the command line to the exit code.
+//! The program's entry point: parses the command line, starts logging and runs the command.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -14,17 +14,17 @@ use crate::{
     watchdog::{self, Patience},
 };
 
-/// How long tasks and calls that are still under way are waited for when all else has ended.
+/// How long to wait for remaining tasks and blocking calls at exit.
 const LAST_TASKS: Duration = Duration::from_millis(500);
 
 /// The exit code for a wrong command line.
 const USAGE_ERROR: u8 = 2;
 
-/// The program `autoradio-node`.
+/// Runs `autoradio-node` and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
     if let Err(error) = autoradio_runtime::inherited::adopt() {
-        log::say(format_args!("the descriptors that LISTEN_FDS tells of cannot be taken: {error}; see who sets it"));
+        log::say(format_args!("cannot use the descriptors announced by LISTEN_FDS: {error}; check what sets that variable"));
         return ExitCode::FAILURE;
     }
     autoradio_cluster::tls::install_provider();
@@ -37,7 +37,7 @@ pub fn main() -> ExitCode {
     };
     let cli = match Cli::try_parse_from(&layers.words) {
         Ok(cli) => cli,
-        // clap would repeat the wrong argument as it is.
+        // clap would echo the invalid argument unescaped and with its secrets.
         Err(error) if error.use_stderr() => {
             eprint!("{}", sanitize::lines(&redact::urls_in(&error.to_string())));
             return ExitCode::from(USAGE_ERROR);
@@ -47,7 +47,7 @@ pub fn main() -> ExitCode {
     if let CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. } = &cli.command {
         priority::raise();
         if let Err(error) = log::start(options) {
-            log::say(format_args!("the log cannot be written: {error}"));
+            log::say(format_args!("cannot start logging: {error}"));
             return ExitCode::FAILURE;
         }
         for complaint in &layers.complaints {
@@ -68,10 +68,12 @@ fn run(command: CliCommand) -> ExitCode {
         }
     };
     let ended = runtime.block_on(process::run(command, &ending));
-    // Dropped, it would wait for a disk or a name server that does not answer.
+    // Dropping the runtime would wait forever for a hung disk or name server.
     runtime.shutdown_timeout(LAST_TASKS);
     ended.unwrap_or_else(|error| {
         log::say(process::explain(&error));
         process::exit_code(&error)
     })
 }
+
+//~ LAST_TASKS>EXIT_TIMEOUT complaint>warning

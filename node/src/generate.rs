@@ -1,4 +1,4 @@
-//! What a package has that is made of the command line: manual pages, completions, and `autoradio.toml`.
+//! Generates package files from the command-line definition: manual pages, completions and `autoradio.toml`.
 
 use std::{fs, io, path::Path};
 
@@ -7,7 +7,7 @@ use clap_complete::Shell;
 
 use crate::config::{args::Cli, toml_file};
 
-/// Writes them all into a folder.
+/// Writes all generated files into `dir`.
 pub(crate) fn write(dir: &Path) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {

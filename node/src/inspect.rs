@@ -1,4 +1,4 @@
-//! What a node finds out about itself, and the events that it announces: for its administrator, who may ask at any node.
+//! This node's self-check and event stream. Other nodes request them for `radioctl doctor` and `radioctl events`.
 
 use std::{io, path::Path, time::Duration};
 
@@ -18,13 +18,13 @@ use tokio_stream::wrappers::{BroadcastStream, errors::BroadcastStreamRecvError::
 
 use crate::context::Context;
 
-/// How long a port may take to answer: a lost SYN is sent again after a second.
+/// Timeout for a port probe. It allows for a lost SYN, which is resent after a second.
 const CONNECT_LIMIT: Duration = Duration::from_secs(3);
 
 #[tonic::async_trait]
 impl Inspector for Context {
     async fn examine(&self) -> ExamineReply {
-        ExamineReply { json: serde_json::to_string(&examine(self).await).expect("it is plain data") }
+        ExamineReply { json: serde_json::to_string(&examine(self).await).expect("plain data always serializes") }
     }
 
     fn events(&self) -> Announcements {
@@ -79,16 +79,16 @@ async fn certificates(context: &Context) -> Vec<Certificate> {
         add(
             "the certificate for other nodes",
             Some(own),
-            "It is renewed by itself: the node's log says what hinders it.",
+            "It is renewed automatically. Check the node's log for renewal errors.",
         );
     }
     if let Some(facts) = context.https.certificate.get().map(|certified| certified.facts) {
         let renewal =
-            "Put new files in its place; where it is ordered by ACME, radioctl status says what hinders that.";
+            "Replace the certificate files. For an ACME certificate, check radioctl status for renewal errors.";
         add("the certificate for HTTPS", Some((facts.not_before_s, facts.not_after_s)), renewal);
     }
     if let Some(files) = &context.config.client_tls.files {
-        let renewal = "Put a new one in its place: it is read without a restart.";
+        let renewal = "Replace the file. It is reloaded without a restart.";
         for path in std::iter::once(&files.cert).chain(&files.trusted_ca) {
             add(&path.display().to_string(), file_valid_s(path).await, renewal);
         }
@@ -105,3 +105,5 @@ async fn file_valid_s(path: &Path) -> Option<(i64, i64)> {
 fn valid_s(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
     tls::facts(certificate).map(|facts| (facts.not_before_s, facts.not_after_s))
 }
+
+//~ CONNECT_LIMIT>CONNECT_TIMEOUT

@@ -1,6 +1,8 @@
-//! The daemon: everything that does IO. See `docs/design.md`.
+//! The `autoradio-node` daemon. It reads the configuration, wires the other crates into a node, and serves the admin
+//! API and the status pages. See `docs/architecture.md`.
 //!
-//! A node is a value ([`daemon::Node`]): several run in one process in the demo and in tests.
+//! Start with [`config::Config`], [`daemon::Node`] and [`context::Context`]. A node is a plain value, so the demo and
+//! the tests run several in one process.
 
 pub mod admin;
 pub mod config;

@@ -1,9 +1,8 @@
-//! What the process says, on its standard output and error: bounded queues, and a thread for each that writes.
+//! Non-blocking logging. Standard output and standard error each have a bounded queue and a writer thread.
 //!
-//! Whoever reads may stop: a terminal at Ctrl-S, a journal that hangs, Docker's log driver. A thread of the runtime that
-//! wrote to it would stand still then, and with it the audio of all who listen. So nobody waits: what finds no room is
-//! lost, counted, and the count is written in its place. (`tracing-appender` does as much, but writes to such a terminal
-//! itself when the process ends.)
+//! The reader can stall: a terminal after Ctrl-S, a hung journal, Docker's log driver. A runtime thread that wrote
+//! directly would block, and so would the audio. When a queue is full, lines are dropped and their count is logged
+//! instead. (`tracing-appender` does this too, but makes a blocking write when the process exits.)
 
 mod fields;
 mod filter;
@@ -28,22 +27,22 @@ use tracing_subscriber::{fmt::MakeWriter, layer::SubscriberExt, util::Subscriber
 
 use crate::config::args::{LogFormat, Options};
 
-/// Lines that wait to be written: a node in trouble writes some hundred a second. At most some megabytes.
+/// Queue length in lines, a few megabytes at most. A node in trouble logs a few hundred lines per second.
 const LINES_MAX: usize = 8_192;
 
-/// A line that is longer is cut, so that those that wait are bounded: somebody's request may be in it.
+/// Longer lines are truncated to bound the queue's memory. A line may contain a client's request.
 const LINE_BYTES_MAX: usize = 8_192;
 
-/// How long a process that ends gives the last lines.
+/// How long an exiting process waits for the queue to drain.
 const LAST_LIMIT: Duration = Duration::from_secs(1);
 
-/// How often it is looked whether there is room again, in the queue at the end or behind the descriptor.
+/// How often a full queue at exit, or a full non-blocking descriptor, is retried.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 static OUTPUT: OnceLock<Lines> = OnceLock::new();
 static ERRORS: OnceLock<Lines> = OnceLock::new();
 
-/// The way to one of the two. Cheap to clone.
+/// A handle to the queue of one output stream. Cheap to clone.
 #[derive(Clone, Debug)]
 struct Lines {
     queue: SyncSender<Message>,
@@ -51,11 +50,11 @@ struct Lines {
     form: Form,
 }
 
-/// What a line of this module's own looks like.
+/// The format of lines that this module writes itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
     Text,
-    /// An object, as the subscriber writes them.
+    /// A JSON object with the same keys as a log event.
     Json,
 }
 
@@ -71,15 +70,15 @@ impl Form {
     }
 
     fn complaint(self, lost: u64) -> Vec<u8> {
-        self.line("WARN", &format!("{lost} lines were lost here, since nobody read them in time"))
+        self.line("WARN", &format!("{lost} lines were lost here, because the log's reader was too slow"))
     }
 
-    /// A line that is too long, cut: an object that is cut is none, so that its beginning is put into another.
+    /// Truncates a long line. Truncated JSON would be invalid, so it is wrapped in a new object.
     fn cut(self, line: &[u8]) -> Vec<u8> {
         let beginning = |bytes: usize| String::from_utf8_lossy(line.get(..bytes).unwrap_or(line)).into_owned() + "…";
         match self {
             Self::Text => (beginning(LINE_BYTES_MAX) + "\n").into_bytes(),
-            // Escaped, each of its quotes takes two.
+            // Escaping can double the length.
             Self::Json => self.line("WARN", &format!("a line was cut: {}", beginning(LINE_BYTES_MAX / 2))),
         }
     }
@@ -93,7 +92,7 @@ fn text_message(text: &str) -> String {
 #[derive(Debug)]
 enum Message {
     Line(Vec<u8>),
-    /// To be answered when all before it is written.
+    /// A flush request, acknowledged once all earlier lines are written.
     Last(SyncSender<()>),
 }
 
@@ -107,15 +106,16 @@ impl Lines {
         Ok(lines)
     }
 
-    /// A thread for what is behind a descriptor. Not by the standard library's handles: one that waits keeps them locked.
+    /// Starts a writer on a duplicate of `descriptor`. A blocked write through the standard library's handles would
+    /// keep them locked.
     fn of(name: &str, form: Form, descriptor: BorrowedFd<'_>) -> io::Result<Self> {
         Self::start(name, form, File::from(descriptor.try_clone_to_owned()?))
     }
 
-    /// Has it written, or loses it. Never waits.
+    /// Queues a line, or drops it if the queue is full. Never blocks.
     fn put(&self, line: &[u8]) {
         let mut line = if line.len() > LINE_BYTES_MAX { self.form.cut(line) } else { line.to_vec() };
-        // Where some were lost before this one, it says so: then it stands where they would.
+        // Put the count of dropped lines before this line, where they would have been.
         let lost = self.lost.swap(0, Relaxed);
         if lost > 0 {
             line.splice(..0, self.form.complaint(lost));
@@ -135,19 +135,19 @@ impl Lines {
             }
             std::thread::sleep(LOOK_EVERY);
         }
-        // Nobody reads: what is left is lost with the process.
+        // On timeout, the remaining lines are lost when the process exits.
         let _in_time = written.recv_timeout(deadline.saturating_duration_since(Instant::now()));
     }
 }
 
-/// Writes it all, however long that takes. Where nobody reads any more there is nobody to tell.
+/// Writes all bytes, blocking as long as needed. Errors are dropped, because there is nowhere to report them.
 fn write_all(out: &mut impl Write, mut bytes: &[u8]) {
     while !bytes.is_empty() {
         match out.write(bytes) {
             Ok(0) => return,
             Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            // Another program that has the same terminal wants it so.
+            // Another program sharing the terminal has made it non-blocking.
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(LOOK_EVERY),
             Err(_) => return,
         }
@@ -159,7 +159,7 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: Form, mut out: impl 
         let message = match queue.try_recv() {
             Ok(message) => message,
             Err(TryRecvError::Disconnected) => return,
-            // All that was there before the lost ones is written.
+            // All lines before the dropped ones have been written.
             Err(TryRecvError::Empty) => {
                 let lost = lost.swap(0, Relaxed);
                 if lost > 0 {
@@ -171,14 +171,14 @@ fn write(queue: &Receiver<Message>, lost: &AtomicU64, form: Form, mut out: impl 
         };
         match message {
             Message::Line(line) => write_all(&mut out, &line),
-            // Who does not wait any more needs no answer.
+            // The requester may have timed out already.
             Message::Last(done) => drop(done.try_send(())),
         }
     }
 }
 
 impl Write for Lines {
-    /// Each write is a line: so the subscriber writes them.
+    /// The subscriber writes exactly one line per call.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.put(line);
         Ok(line.len())
@@ -197,14 +197,14 @@ impl<'a> MakeWriter<'a> for Lines {
     }
 }
 
-/// Writes the log as the options have it, and what panics say with it, from now on.
+/// Starts logging as the options specify, and routes panic messages to the log.
 ///
 /// # Errors
 /// The threads cannot be started.
 pub fn start(options: &Options) -> io::Result<()> {
     let form = if options.log_format == LogFormat::Json { Form::Json } else { Form::Text };
     let errors = Lines::of("log", form, io::stderr().as_fd())?;
-    // Answers to who typed a command are words whatever the log is.
+    // Command output is plain text in every log format.
     let _first = OUTPUT.set(Lines::of("output", Form::Text, io::stdout().as_fd())?);
     let _first = ERRORS.set(errors.clone());
     std::panic::set_hook(Box::new(panicked));
@@ -213,7 +213,7 @@ pub fn start(options: &Options) -> io::Result<()> {
         tracing_subscriber::registry().with(filter),
         tracing_subscriber::fmt::layer().fmt_fields(fields::SafeFields).with_writer(errors),
     );
-    // Colours only where somebody looks at them.
+    // Use colours only on a terminal.
     let lines = lines.log_internal_errors(true).with_ansi(io::stderr().is_terminal());
     match options.log_format {
         LogFormat::Text if !autoradio_runtime::socket_unit::is_expected() => log.with(lines).init(),
@@ -221,21 +221,21 @@ pub fn start(options: &Options) -> io::Result<()> {
         LogFormat::Json => log.with(lines.with_ansi(false).event_format(json::Objects)).init(),
     }
     for word in no_levels {
-        tracing::warn!("--log-level {word:?} is no level: there are error, warn, info, debug, trace, and MODULE=LEVEL");
+        tracing::warn!("--log-level {word:?} is not a level: use error, warn, info, debug, trace or MODULE=LEVEL");
     }
     Ok(())
 }
 
-/// As Rust's own, which writes where it is.
+/// Replaces the default panic hook, which writes directly and could block.
 fn panicked(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
     let trace = std::backtrace::Backtrace::capture();
     let trace =
         if trace.status() == std::backtrace::BacktraceStatus::Captured { format!("\n{trace}") } else { String::new() };
-    say(format_args!("thread '{}' {panic}{trace}", thread.name().unwrap_or("without a name")));
+    say(format_args!("thread '{}' {panic}{trace}", thread.name().unwrap_or("<unnamed>")));
 }
 
-/// Says something to the person who runs this, on standard error, without waiting for who reads it.
+/// Prints a message for the user on standard error, without blocking.
 pub fn say(text: impl Display) {
     match ERRORS.get() {
         Some(errors) => errors.put(&errors.form.line("ERROR", &text.to_string())),
@@ -243,7 +243,7 @@ pub fn say(text: impl Display) {
     }
 }
 
-/// Answers what was asked by the command line, on standard output, without waiting for who reads it.
+/// Prints a command's result on standard output, without blocking.
 pub fn answer(text: impl Display) {
     let text = sanitize::lines(&text.to_string());
     match OUTPUT.get() {
@@ -252,7 +252,7 @@ pub fn answer(text: impl Display) {
     }
 }
 
-/// Gives what was said last a moment to be written. To be called last of all, also where the process ends for an error.
+/// Waits briefly for queued lines to be written. Call this last before exiting, also after an error.
 pub fn finish() {
     for lines in [&OUTPUT, &ERRORS].into_iter().filter_map(OnceLock::get) {
         lines.finish();
@@ -265,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    /// A log that nobody read stopped the threads that wrote it, and with them the audio.
+    /// Regression: an unread log blocked the threads that wrote to it, which stopped the audio.
     #[test]
     fn nobody_waits_for_who_does_not_read_and_what_was_lost_is_counted_where_it_was() {
         let (reader, writer) = io::pipe().unwrap();
@@ -277,10 +277,10 @@ mod tests {
         for number in 0..all {
             lines.put(format!("{number} {long}\n").as_bytes());
         }
-        assert!(began.elapsed() < Duration::from_secs(20), "it would take for ever");
+        assert!(began.elapsed() < Duration::from_secs(20), "logging must not block");
         let began = Instant::now();
         lines.finish();
-        assert!(began.elapsed() < LAST_LIMIT * 10, "nor does the end wait");
+        assert!(began.elapsed() < LAST_LIMIT * 10, "flushing must time out");
 
         let mut reader = BufReader::new(reader).lines().map(Result::unwrap);
         let (mut next, mut lost) = (0, 0);
@@ -335,7 +335,7 @@ mod tests {
         assert_eq!(object["message"], untrusted.replace("u:SECRET", "…").replace("SECRET", "…"));
     }
 
-    /// Who collects logs reads every line as an object, also the last words of a process and what stands for lost lines.
+    /// Log collectors parse every line as JSON, including exit messages and notices of dropped lines.
     #[test]
     fn as_json_every_line_is_an_object_however_long() {
         let (reader, writer) = io::pipe().unwrap();
@@ -352,3 +352,5 @@ mod tests {
         assert!(said(0).starts_with("7 lines were lost") && said(2).starts_with("a line was cut: {"), "{all:?}");
     }
 }
+
+//~ LAST_LIMIT>FLUSH_TIMEOUT LOOK_EVERY>RETRY_INTERVAL Lines>LineQueue Form>LineFormat complaint>lost_notice cut>truncate Last>Flush say>print_error answer>print_output told>notice said>message_at nobody_waits_for_who_does_not_read_and_what_was_lost_is_counted_where_it_was>stalled_reader_never_blocks_and_lost_lines_are_counted

@@ -1,4 +1,4 @@
-//! `autoradio-node`. All of it is in the library, where it is compiled once.
+//! The `autoradio-node` binary. All code is in the library, so that it is compiled only once.
 
 fn main() -> std::process::ExitCode {
     autoradio_node::main()

@@ -28,13 +28,13 @@ pub struct Metrics {
     pub events: Arc<autoradio_events::Metrics>,
     /// The metrics of the local Icecast.
     pub icecast: Arc<autoradio_icecast::Metrics>,
-    /// Of the name server.
+    /// The metrics of the DNS server.
     pub dns: autoradio_dns::Metrics,
-    /// Leaders that this node saw, one after the other.
+    /// Leader changes that this node has seen.
     pub leaders_seen_total: Counter,
-    /// Tasks that panicked, or ended too early, and were begun anew.
+    /// Tasks restarted after a panic or an early exit.
     pub broken_tasks_total: Counter,
-    /// Since when the node runs, and whether it is ready.
+    /// The node's start time and readiness.
     pub life: Life,
     reports: AtomicU64,
     sent_rate: Mutex<RateMeter>,
@@ -67,15 +67,15 @@ impl Default for Metrics {
 
 impl Metrics {
     fn register(&self) {
-        let mut registry = self.registry.lock().expect("nothing panics while it holds the registry");
+        let mut registry = self.registry.lock().expect("the lock is not poisoned");
         self.http.register(&mut registry);
         self.stream.register(&mut registry);
         self.events.register(&mut registry);
         self.sources.register(&mut registry);
         self.icecast.register(&mut registry);
         self.dns.register(&mut registry);
-        registry.register("raft_leaders_seen", "Leaders seen, one after the other", self.leaders_seen_total.clone());
-        let help = "Tasks that broke off and were begun anew, each a bug";
+        registry.register("raft_leaders_seen", "Leader changes seen by this node", self.leaders_seen_total.clone());
+        let help = "Tasks restarted after a panic or an early exit; each is a bug";
         registry.register("broken_tasks", help, self.broken_tasks_total.clone());
     }
 
@@ -84,31 +84,31 @@ impl Metrics {
         self.reports.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Bytes a second sent to listeners, over the last few calls' time.
+    /// Bytes per second sent to listeners, averaged over the last few seconds.
     pub(crate) fn sent_rate(&self) -> u64 {
-        let mut meter = self.sent_rate.lock().expect("nothing panics while it holds the meter");
+        let mut meter = self.sent_rate.lock().expect("the lock is not poisoned");
         meter.rate(self.life.uptime(), self.events.sent_bytes_total.get())
     }
 
-    /// The same of the audio that is sent to other nodes.
+    /// Bytes of audio per second sent to other nodes.
     pub(crate) fn replication_rate(&self) -> u64 {
         let sent = self.stream.fabric_sent_bytes_total.get();
-        self.replication_rate.lock().expect("nothing panics while it holds the meter").rate(self.life.uptime(), sent)
+        self.replication_rate.lock().expect("the lock is not poisoned").rate(self.life.uptime(), sent)
     }
 
-    /// The same of all that a network device sends, whoever on this machine sends it.
+    /// Bytes per second sent by a network device, including other processes' traffic.
     pub(crate) fn device_rate(&self, device: Option<&str>) -> u64 {
         let Some(sent) = device.and_then(hardware::sent_bytes) else { return 0 };
-        self.device_rate.lock().expect("nothing panics while it holds the meter").rate(self.life.uptime(), sent)
+        self.device_rate.lock().expect("the lock is not poisoned").rate(self.life.uptime(), sent)
     }
 
-    /// Prometheus' text exposition: the counters, then what `more` registers for this one scrape, what was written before
-    /// ([`exposition`]), and a registry of names that are not ours.
+    /// Renders the Prometheus text format. `more` registers metrics for this scrape only, `written` is text from
+    /// [`exposition`], and `foreign` holds metrics without the `autoradio` prefix.
     #[must_use]
     pub fn render(&self, more: impl FnOnce(&mut Registry), written: &str, foreign: &Registry) -> String {
         let mut text = exposition(more);
         text.push_str(written);
-        let registry = self.registry.lock().expect("nothing panics while it holds the registry");
+        let registry = self.registry.lock().expect("the lock is not poisoned");
         let written = encode_registry(&mut text, &registry)
             .and_then(|()| encode_registry(&mut text, foreign))
             .and_then(|()| encode_eof(&mut text));
@@ -117,7 +117,7 @@ impl Metrics {
     }
 }
 
-/// What `register` registers, as text of an exposition that has other parts, too.
+/// Renders the metrics that `register` adds, as a fragment without the end marker.
 #[must_use]
 pub fn exposition(register: impl FnOnce(&mut Registry)) -> String {
     let (mut text, mut registry) = (String::new(), Registry::with_prefix("autoradio"));

@@ -1,4 +1,5 @@
-//! What systemd is told. Outside systemd nothing happens. Nobody waits for it: it may be what is stuck.
+//! Notifications to systemd. Outside systemd they do nothing. Status messages never block, because systemd itself may
+//! be stuck.
 
 use std::{
     ffi::OsStr,
@@ -18,44 +19,44 @@ use autoradio_runtime::fd_bundle;
 use autoradio_text::sanitize;
 use sd_notify::NotifyState;
 
-/// How long systemd is given to make room for a descriptor.
+/// Timeout for sending a descriptor to systemd.
 const STORE_LIMIT: Duration = Duration::from_secs(3);
-/// What is asked for while a restart waits: enough for the next try, the hand-over and the end.
+/// Extra stop time requested while a restart waits: enough for the next attempt, the handover and the shutdown.
 const MORE_TIME_US: u32 = 40_000_000;
 
-/// The daemon runs (a node that waits for `init` or `join` does, too).
+/// Reports that the daemon has started, even if it is only waiting for `init` or `join`.
 pub(super) fn ready(status: &str) {
     send(&[NotifyState::Ready, NotifyState::Status(status)]);
 }
 
-/// What `systemctl status` shows.
+/// Sets the line that `systemctl status` shows.
 pub(super) fn status(status: &str) {
-    // A second line would be read as another order.
+    // systemd would read a second line as another command.
     send(&[NotifyState::Status(&sanitize::line(status))]);
 }
 
-/// The daemon is ending.
+/// Reports that the daemon is shutting down.
 pub(super) fn stopping() {
     send(&[NotifyState::Stopping]);
 }
 
-/// The daemon is alive, for systemd's watchdog.
+/// Pings systemd's watchdog.
 pub(crate) fn alive() {
-    // If it is not heard, the next one is.
+    // A lost ping is harmless, because another one follows.
     let _told = tell(&[NotifyState::Watchdog]);
 }
 
-/// Whether anybody listens.
+/// Whether the process runs under systemd with a notification socket.
 pub(crate) fn is_heard() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
-/// The daemon was told to end, and needs longer.
+/// Asks systemd to extend the stop timeout.
 pub(crate) fn more_time(status: &str) {
     send(&[NotifyState::ExtendTimeoutUsec(MORE_TIME_US), NotifyState::Status(status)]);
 }
 
-/// Gives systemd a descriptor for the next process. This one does wait, and belongs on a thread that may.
+/// Stores a descriptor in systemd for the next process. This call blocks, so run it on a blocking thread.
 pub(crate) fn store(name: &str, descriptor: BorrowedFd<'_>) -> io::Result<()> {
     let socket = UnixDatagram::unbound()?;
     socket.connect_addr(&address(&std::env::var_os("NOTIFY_SOCKET").unwrap_or_default())?)?;
@@ -72,7 +73,7 @@ pub(crate) fn forget(name: &str) {
 
 fn send(state: &[NotifyState<'_>]) {
     if let Err(error) = tell(state) {
-        tracing::debug!(%error, "systemd could not be told");
+        tracing::debug!(%error, "cannot notify systemd");
     }
 }
 
@@ -91,3 +92,5 @@ fn address(path: &OsStr) -> io::Result<SocketAddr> {
         None => SocketAddr::from_pathname(path),
     }
 }
+
+//~ STORE_LIMIT>STORE_TIMEOUT is_heard>is_enabled more_time>extend_timeout tell>try_send _told>_sent

@@ -1,19 +1,18 @@
-//! The daemon goes before batch work on its machine.
+//! Raises the daemon's CPU priority above batch work.
 //!
-//! On a machine with more work than cores, each thread that audio or a change passes waits for its turn, some milliseconds
-//! every time: a write took two to three times as long as with a neighbour's compiler at rest.
+//! On an overloaded machine, every thread that handles audio or a write waits a few milliseconds for a core. With a
+//! compiler running alongside, writes took two to three times as long.
 
 use rustix::process::{getpriority_process, setpriority_process};
 
-/// The nice value: before what people start by hand, and behind what the system needs to live.
+/// The nice value: above interactive programs, below essential system services.
 const NICE: i32 = -10;
 
-/// Raises the priority of this thread, and of all that are started after it. To be called before there are any; Icecast and
-/// liquidsoap, which carry the same audio, inherit it. What an administrator chose (`nice`, systemd's `Nice=`) stands, and
-/// who may not raise it runs as others do.
+/// Raises the priority of this thread and of threads started later, so call it first. Icecast and liquidsoap carry the
+/// same audio and inherit the priority. A nice value set by the operator (`nice`, systemd's `Nice=`) is kept.
 pub fn raise() {
     if getpriority_process(None) == Ok(0) {
-        // Not being allowed to is no fault.
+        // Without permission, the daemon runs at normal priority.
         let _raised = setpriority_process(None, NICE);
     }
 }

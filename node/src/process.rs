@@ -1,4 +1,4 @@
-//! The process: command line in, exit code out.
+//! Runs a subcommand, handles signals and chooses the exit code.
 
 use std::{
     future::poll_fn,
@@ -29,19 +29,19 @@ use crate::{
     watchdog::{self, Ending},
 };
 
-/// What any other failure ends with.
+/// Exit code for all other failures.
 const EXIT_FAILURE: u8 = 1;
 
-/// The consensus stopped for good: systemd starts the process again.
+/// Raft failed permanently. systemd restarts the process.
 pub const EXIT_FATAL: u8 = 70;
 
-/// The disk failed, or is full: systemd starts the process again, and it comes back when the disk does (`EX_IOERR`).
+/// The disk failed or is full (`EX_IOERR`). systemd restarts the process, and the node recovers when the disk does.
 pub const EXIT_DISK: u8 = 74;
 
-/// The store is damaged, or one of two copies: starting again is of no use, somebody has to act (`EX_DATAERR`).
+/// The store is damaged or was copied (`EX_DATAERR`). A restart does not help: an operator must act.
 pub const EXIT_DAMAGED: u8 = 65;
 
-/// The exit code for what [`run`] failed with.
+/// The exit code for an error from [`run`].
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     let start = match error.downcast_ref::<SetupError>() {
@@ -57,7 +57,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     }
 }
 
-/// Why [`run`] failed, in words for who ran it: with its causes, as far as they are not in them already.
+/// Formats an error from [`run`] with its causes, skipping causes that the message already contains.
 #[must_use]
 pub fn explain(error: &anyhow::Error) -> String {
     error
@@ -67,21 +67,22 @@ pub fn explain(error: &anyhow::Error) -> String {
         .fold(error.to_string(), |text, cause| if text.contains(&cause) { text } else { format!("{text}: {cause}") })
 }
 
-/// What a token in the command line is answered with.
-const IN_ARGV: &str = "a join token does not belong into a command line or the environment, where others read it: leave \
-    it out and it is asked for, or give it by --token-file FILE (- for standard input). The one that was given may have \
-    been seen: radioctl token revoke, on a member";
+/// The error for a join token passed as an argument.
+const IN_ARGV: &str = "do not put a join token in the command line or the environment, where other users can read it: \
+omit it to be prompted, or use --token-file FILE (- for standard input). This token may have been exposed; \
+run radioctl token revoke on a member";
 
-/// How long a daemon is given to say whether it is a member.
+/// Timeout for querying a running daemon's membership.
 const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longer than the daemon gives itself to become a node.
+/// Longer than the daemon's own timeouts for creating or joining a cluster.
 const RPC_TIMEOUT: Duration = Duration::from_secs(140);
 
-/// Carries the command out; returns when the process is to end, and says before that it will.
+/// Runs the command and returns when the process should exit. Starts the watchdog's shutdown deadline before stopping
+/// the daemon.
 ///
 /// # Errors
-/// Why it could not be carried out, for the person who ran it.
+/// The command failed. The error is meant for the user.
 pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCode> {
     let (options, join) = match command {
         CliCommand::Version => {
@@ -115,7 +116,7 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
     if let Some(path) = &config.admin_socket
         && let Some(reply) = ask_daemon(path, &start, &config.given).await?
     {
-        // Where this process is the daemon, its log has them.
+        // Only a client prints the warnings. A daemon has already logged them.
         reply.warnings.iter().chain(&not_taken(std::env::args().skip(2))).for_each(log::say);
         tell(&reply, &start);
         return Ok(ExitCode::SUCCESS);
@@ -136,7 +137,7 @@ pub async fn run(command: CliCommand, ending: &Ending) -> anyhow::Result<ExitCod
     until_the_end(daemon, signals, ending).await
 }
 
-/// Whether there is nothing to do: here, or in the daemon that runs.
+/// Whether the node is already a cluster member, according to the running daemon or the data directory.
 async fn is_member_already(config: &Config) -> anyhow::Result<bool> {
     if let Some(path) = &config.admin_socket
         && let Some(channel) = socket::connect(path).await?
@@ -157,10 +158,10 @@ async fn is_member_already(config: &Config) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// By a token, unless a cluster without TLS is meant.
+/// Joins with a token, unless `host` is an `http://` URL.
 fn how_to_join(host: String, token_file: Option<&Path>) -> anyhow::Result<Start> {
     if host.starts_with("http://") {
-        anyhow::ensure!(token_file.is_none(), "{host} names a cluster without TLS, which takes no token; say https://");
+        anyhow::ensure!(token_file.is_none(), "{host} names a cluster without TLS, which takes no token; use https://");
         return Ok(Start::Join(host));
     }
     let credentials = std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from);
@@ -200,10 +201,10 @@ async fn serve(config: Config, ending: &Ending) -> anyhow::Result<ExitCode> {
     until_the_end(daemon, signals, ending).await
 }
 
-/// What asks the process to end.
+/// The signals that stop or restart the process.
 struct Signals {
     end: Vec<Signal>,
-    /// Until somebody waits for it.
+    /// Taken by the task that waits for a restart.
     restart: Option<Signal>,
 }
 
@@ -223,7 +224,7 @@ impl Signals {
         poll_fn(poll).await;
     }
 
-    /// What comes of a future; `None` where a signal comes first, and it is given up.
+    /// Awaits `future`, or cancels it and returns `None` if a stop signal arrives first.
     async fn or<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = future => Some(done),
@@ -232,10 +233,10 @@ impl Signals {
     }
 }
 
-/// Until a signal, or the consensus' end. As a task: the runtime's threads are watched, and this one is not.
+/// Runs until a signal arrives or Raft fails. Spawns a task, because the watchdog monitors only the runtime's threads.
 async fn until_the_end(daemon: Daemon, signals: Signals, ending: &Ending) -> anyhow::Result<ExitCode> {
     let ended = tokio::spawn(wait_and_stop(daemon, signals, ending.clone())).await;
-    ended.map_err(|error| anyhow::anyhow!("what waits for the end of this process broke off: {error}"))
+    ended.map_err(|error| anyhow::anyhow!("the shutdown task failed: {error}"))
 }
 
 async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> ExitCode {
@@ -251,19 +252,19 @@ async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> 
                 break 0;
             }
             reason = daemon.fatal() => {
-                tracing::error!(%reason, "the consensus has stopped for good; ending");
+                tracing::error!(%reason, "Raft has failed permanently; exiting");
                 let disk = contexts.value().ok().filter(|context| context.raft.status().storage_failed);
                 break match disk {
                     Some(context) => {
                         let dir = context.config.data_dir.display();
                         log::say(format_args!(
-                            "the disk below {dir} failed: {reason}; nothing more is promised, and this process ends; it \
-                             may be started again, and comes back if the disk does"
+                            "the disk below {dir} failed: {reason}; exiting, because writes are no longer durable. The \
+                            node can be restarted once the disk works again"
                         ));
                         EXIT_DISK
                     }
                     None => {
-                        log::say(format_args!("the consensus has stopped for good: {reason}"));
+                        log::say(format_args!("Raft has failed permanently: {reason}"));
                         EXIT_FATAL
                     }
                 };
@@ -279,7 +280,7 @@ async fn wait_and_stop(daemon: Daemon, mut signals: Signals, ending: Ending) -> 
     stop(daemon, code, &ending).await
 }
 
-/// Ends the daemon, and the process with `code` if that takes too long.
+/// Stops the daemon. If that takes too long, the watchdog exits the process with `code`.
 async fn stop(daemon: Daemon, code: u8, ending: &Ending) -> ExitCode {
     notify::stopping();
     if code != 0 {
@@ -289,7 +290,7 @@ async fn stop(daemon: Daemon, code: u8, ending: &Ending) -> ExitCode {
     code.into()
 }
 
-/// Has the daemon that runs already do it; `None` where none runs.
+/// Sends `init` or `join` to the running daemon. Returns `None` if no daemon is running.
 async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Result<Option<SetupReply>> {
     let Some(channel) = socket::connect(path).await? else { return Ok(None) };
     let mut client = SetupClient::new(channel);
@@ -308,11 +309,11 @@ async fn ask_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Res
     match tokio::time::timeout(RPC_TIMEOUT, asked).await {
         Ok(Ok(reply)) => Ok(Some(reply.into_inner())),
         Ok(Err(status)) => anyhow::bail!("{}", status.message()),
-        Err(_) => anyhow::bail!("the daemon did not answer in {RPC_TIMEOUT:?}; see its log"),
+        Err(_) => anyhow::bail!("the daemon did not respond within {RPC_TIMEOUT:?}; see its log"),
     }
 }
 
-/// A sentence about those of these words that are options which a daemon has for itself: it was started without them.
+/// A warning about the per-node options in `words`. A daemon that is already running ignores them.
 fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
     const TAKEN: [&str; 9] = [
         "--domain",
@@ -325,21 +326,21 @@ fn not_taken(words: impl Iterator<Item = String>) -> Option<String> {
         "--autopilot",
         "--sources-need-majority",
     ];
-    // Of this command alone: whom it asks, and how it speaks.
+    // These options affect only this command: how it reaches the daemon, and how it logs.
     const OWN: [&str; 4] = ["--token-file", "--admin-socket", "--log-level", "--log-format"];
     let names =
         words.filter(|word| word.starts_with("--")).map(|word| word.split('=').next().unwrap_or_default().to_owned());
     let left: Vec<_> = names.filter(|name| !TAKEN.iter().chain(&OWN).any(|known| known == name)).collect();
     (!left.is_empty()).then(|| {
         format!(
-            "a daemon runs here already, and has options of its own. What {} is to be belongs into /etc/default/autoradio, and \
-             counts from its next start on",
+            "the daemon is already running and ignores {}. Set these options in /etc/default/autoradio, then restart \
+            the daemon",
             left.join(", ")
         )
     })
 }
 
-/// Tells the person what was done, and what to do next.
+/// Prints the result and the next steps.
 fn tell(reply: &SetupReply, start: &Start) {
     let SetupReply { already, cluster_id, node_id, role, took_ms, name, plain, .. } = reply;
     if *already {
@@ -365,7 +366,7 @@ fn tell(reply: &SetupReply, start: &Start) {
                     shell::quote(name)
                 ));
             }
-            log::answer("Then, on any: radioctl create-mount /live.ogg");
+            log::answer("Then, on any node: radioctl create-mount /live.ogg");
         }
     }
 }
@@ -374,7 +375,7 @@ fn tell(reply: &SetupReply, start: &Start) {
 mod tests {
     use super::*;
 
-    /// “Permission denied; see --data-dir: Permission denied”, and not a word of root.
+    /// Regression: the message repeated "Permission denied" and did not suggest running as root.
     #[test]
     fn a_cause_is_said_once_and_what_to_do_about_it() {
         let source = std::io::Error::from(std::io::ErrorKind::PermissionDenied);
@@ -383,12 +384,14 @@ mod tests {
         assert_eq!(explain(&anyhow::anyhow!("no room").context("it failed")), "it failed: no room");
     }
 
-    /// `init --public-ip 203.0.113.7` beside a daemon that ran said that all was done.
+    /// Regression: `init --public-ip 203.0.113.7` reported success although the running daemon ignored the option.
     #[test]
     fn options_that_a_running_daemon_does_not_take_are_named() {
         let said = |line: &str| not_taken(line.split(' ').map(str::to_owned));
         assert_eq!(said("--domain=radio.test --hold 30s --token-file - host1"), None);
         let left = said("--public-ip=203.0.113.7 --domain radio.test --max-clients 5000").unwrap();
-        assert!(left.contains("What --public-ip, --max-clients is to be"), "{left}");
+        assert!(left.contains("ignores --public-ip, --max-clients."), "{left}");
     }
 }
+
+//~ IN_ARGV>TOKEN_IN_ARGV heed>install come>received or>unless_stopped until_the_end>run_until_stopped ask_daemon>call_daemon not_taken>ignored_options tell>print_result said>message ending>shutdown a_cause_is_said_once_and_what_to_do_about_it>error_shows_its_cause_once_and_a_fix

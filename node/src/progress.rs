@@ -1,4 +1,5 @@
-//! How far a node is that joins or catches up, for who waits at a terminal. In lines, since the log is written there too.
+//! Shows the progress of joining or catching up on a terminal. It prints whole lines, because the log shares the
+//! terminal.
 
 use std::{
     io::{IsTerminal, stderr},
@@ -12,10 +13,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::{config::Config, daemon::socket, log};
 
-/// Between two lines, and before the first: most starts are over by then.
+/// Delay before each line. Most starts finish before the first one.
 const EVERY: Duration = Duration::from_secs(2);
 
-/// Tells how far the daemon is, this process or another, until it has caught up or this is dropped. Silent without a terminal.
+/// Prints the daemon's progress until it has caught up or the handle is dropped. The daemon may be another process.
+/// Does nothing without a terminal.
 pub(crate) fn show(config: &Config) -> Option<AbortOnDropHandle<()>> {
     let socket = config.admin_socket.clone().filter(|_| stderr().is_terminal())?;
     Some(AbortOnDropHandle::new(tokio::spawn(follow(socket))))
@@ -26,7 +28,7 @@ async fn follow(path: PathBuf) {
     loop {
         sleep(EVERY).await;
         let ask = async { SetupClient::new(socket::connect(&path).await.ok()??).state(StateRequest {}).await.ok() };
-        // Why a daemon does not answer is told by who waits for it.
+        // The main command reports an unresponsive daemon.
         let Ok(Some(state)) = timeout(EVERY, ask).await else { continue };
         let Some(now) = state.into_inner().catch_up else { return };
         if now.applied_index >= now.wanted_index {
@@ -38,7 +40,7 @@ async fn follow(path: PathBuf) {
     }
 }
 
-/// With an estimate, by how far it came `from` an entry in the time that it `took`.
+/// Formats the progress. The time left is estimated from the entries applied since index `from` within `took`.
 fn catching_up(now: &CatchUp, from: u64, took: Duration) -> String {
     let (done, left) = (now.applied_index.saturating_sub(from), now.wanted_index.saturating_sub(now.applied_index));
     let left_ms = (took.as_millis() * u128::from(left)).checked_div(done.into());
@@ -57,3 +59,5 @@ mod tests {
         assert_eq!(catching_up(&now, 100, EVERY), "catching up: entry 300 of 1000, about 7 s left");
     }
 }
+
+//~ EVERY>INTERVAL

@@ -2,20 +2,20 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-/// The time over which the sending rate is an average: a front writes about once a second.
+/// The averaging window. The HTTP server writes to listeners about once per second.
 const RATE_WINDOW: Duration = Duration::from_secs(5);
-/// Samples kept; one a second is asked for, so this is more than the window holds.
+/// Maximum samples kept. At one sample per second, this is more than the window needs.
 const MAX_SAMPLES: usize = 64;
 
-/// A rate out of a counter that only grows.
+/// Computes the rate of a monotonic counter.
 #[derive(Debug, Default)]
 pub(crate) struct RateMeter {
     samples: VecDeque<(Duration, u64)>,
 }
 
 impl RateMeter {
-    /// Takes the counter's value at `now` (since any fixed moment), and gives its growth a second over
-    /// the window.
+    /// Records the counter's value at `now` (measured from any fixed time) and returns its growth per second over the
+    /// window.
     pub(crate) fn rate(&mut self, now: Duration, value: u64) -> u64 {
         // The sample at the window's far end stays, so that the average is over the whole window.
         while self.samples.get(1).is_some_and(|(at, _)| *at + RATE_WINDOW <= now) || self.samples.len() >= MAX_SAMPLES {
@@ -37,7 +37,7 @@ mod tests {
     fn the_rate_is_over_the_window() {
         let mut meter = RateMeter::default();
         let mut second = |s: u64, value| meter.rate(Duration::from_secs(s), value);
-        assert_eq!(second(0, 1_000), 0, "one sample is no rate");
+        assert_eq!(second(0, 1_000), 0, "a rate needs two samples");
         assert_eq!(second(1, 3_000), 2_000);
         for s in 2..=9 {
             second(s, 3_000);

@@ -1,23 +1,25 @@
-//! SIGUSR2, which systemd sends for a restart (`RestartKillSignal=`): the node serves on until it is its turn.
+//! Handles SIGUSR2, which systemd sends for a restart (`RestartKillSignal=`). The node keeps serving until it holds the
+//! restart lock.
 
 use autoradio_watched::Watched;
 use tokio::{signal::unix::Signal, sync::watch};
 
 use crate::{admin::Presence, daemon::restart_turn, notify};
 
-/// Returns when the process is to make way for the next one; whether it has a node, whose connections that can take over.
+/// Returns when the process should exit for a restart. The result is true if it has a node whose connections can be
+/// handed over.
 pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<Presence>) -> bool {
     while let Some(signal) = &mut signal
         && signal.recv().await.is_some()
     {
         if !notify::is_heard() {
-            tracing::warn!("SIGUSR2 is passed over: without systemd (NOTIFY_SOCKET) nobody starts the next process");
+            tracing::warn!("ignoring SIGUSR2: without systemd (NOTIFY_SOCKET), nothing would start the next process");
             continue;
         }
         let Ok(context) = contexts.value() else { return false };
         let mut told = String::new();
         let waiting = |whom: &str| {
-            let status = format!("waiting for its turn to restart: for {whom}");
+            let status = format!("waiting for its turn to restart: waiting for {whom}");
             notify::more_time(&status);
             if status != told {
                 tracing::info!("{status}");
@@ -30,3 +32,5 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<Pr
     }
     std::future::pending().await
 }
+
+//~ told>logged

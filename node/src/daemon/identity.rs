@@ -1,4 +1,4 @@
-//! Who this node is: found on disk, or made by founding or joining a cluster.
+//! Loads the node's identity from disk, or obtains one by creating or joining a cluster.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -17,31 +17,31 @@ use super::{
 };
 use crate::config::{ClusterState, Config};
 
-/// How long listed members, or the one named, are asked again before a join is given up.
+/// How long a join is retried.
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
 
-/// How often the others are asked whether they live while one of them says nothing at all: founders that start at the
-/// same time do so, and so does a member on a busy host, whose cluster must not be founded anew.
+/// Rounds of probes while a listed member does not respond. That happens when founders start together. It also happens
+/// on a busy host, whose cluster must not be created a second time.
 const PROBE_ROUNDS: u32 = 2;
 
-/// How long a cluster may say that it knows this node from before, whose folder is empty now, until it is believed: all of a
-/// list may be stopped, emptied and started again one after the other, and a node that is told to end does within fifteen seconds.
+/// How long to retry when the cluster still lists this node although its data directory is empty. An operator may be
+/// stopping, wiping and restarting all listed nodes in turn, and a node needs up to 15 seconds to stop.
 const FORMER_LIMIT: Duration = Duration::from_secs(20);
 
-/// How long no cluster may live, where one did a moment ago, before this node founds one: it may be starting again.
+/// How long a cluster that just responded must stay away before this node creates a new one. It may be restarting.
 const QUIET: Duration = Duration::from_secs(3);
 
-/// The folder of log, snapshots and identity within the data folder.
+/// The subdirectory for the Raft log, snapshots and identity.
 const RAFT_DIR: &str = "raft";
 
-/// Who this node is, and what it knows of how it came to be.
+/// The node's identity and its bootstrap record.
 pub(crate) struct Found {
     pub(crate) identity: Identity,
-    /// Set until the log has told what it says.
+    /// Present until the Raft log holds the same facts.
     pub(super) birth: Option<Founding>,
 }
 
-/// The folder of the consensus.
+/// The path of the Raft directory.
 pub(super) fn raft_dir(config: &Config) -> std::path::PathBuf {
     config.data_dir.join(RAFT_DIR)
 }
@@ -53,9 +53,9 @@ pub(super) fn on_disk(config: &Config) -> Result<Option<Found>, StartError> {
         return Err(StartError::Twin(words));
     }
     let birth = Founding::load(&config.data_dir).map_err(io)?;
-    // The birth file is written first: a crash before the identity was leaves it alone.
+    // The bootstrap record is written before the identity, so after a crash only the record may exist.
     let lives = match Consensus::identity(&raft_dir(config)) {
-        // It joined anew after its folder was moved aside, and was cut off before it was made.
+        // The node rejoined after its directory was moved aside, and crashed before it created the new one.
         Err(StoreError::MovedAside { node_id, .. })
             if birth.as_ref().is_some_and(|birth| birth.identity.node_id != node_id) =>
         {
@@ -67,8 +67,8 @@ pub(super) fn on_disk(config: &Config) -> Result<Option<Found>, StartError> {
     Ok(identity.map(|identity| Found { birth: birth.filter(|birth| birth.identity == identity), identity }))
 }
 
-/// [`on_disk`] for one who starts so: who joins anew, or founds, gets an id of its own, and may follow a node whose damaged
-/// folder was moved aside.
+/// Like [`on_disk`], but `init` and `join` ignore a damaged directory that was moved aside, because they create a new
+/// id.
 pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<Found>, StartError> {
     match on_disk(config) {
         Err(StartError::Store(StoreError::MovedAside { .. })) if *start != Start::Found => Ok(None),
@@ -76,14 +76,14 @@ pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<Found
     }
 }
 
-/// Finds out who this node is, or makes it somebody.
+/// Loads the node's identity, or creates one.
 pub(super) async fn find(config: &Config, start: &Start) -> Result<Found, StartError> {
     let found = on_disk_for(config, start)?;
     let birth = match (start, found) {
         (Start::Found, Some(found)) => return Ok(found),
         (_, Some(found)) => return Err(StartError::AlreadyMember { cluster_id: found.identity.cluster_id }),
         (start, None) => {
-            // What a node before this one had in the folder is not this one's.
+            // Keys left by an earlier node in this directory do not belong to the new node.
             Keyring::forget(&config.data_dir)?;
             make(config, start).await?
         }
@@ -116,7 +116,7 @@ pub(super) fn alone(config: &Config) -> Result<Founding, StartError> {
 }
 
 fn new_key() -> Result<KeyPair, TrustError> {
-    let failed = |error: rcgen::Error| TrustError::Crypto { what: "making this node's key", reason: error.to_string() };
+    let failed = |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
     KeyPair::generate().map_err(failed)
 }
 
@@ -124,16 +124,16 @@ fn own_url(config: &Config) -> String {
     config.peer_urls.first().cloned().unwrap_or_default()
 }
 
-/// What `--initial-cluster` makes of this node: a founder where no cluster of its members lives, else a member that was
-/// added to it (etcd's runtime reconfiguration guide). etcd refuses the latter with `new`, in which the file is often
-/// left.
+/// Bootstraps from `--initial-cluster`. If no listed member belongs to a running cluster, this node creates one.
+/// Otherwise it joins as an added member (see etcd's runtime reconfiguration guide). etcd rejects that join when the
+/// state is `new`, but operators often leave that value in the file.
 async fn listed(config: &Config) -> Result<Founding, StartError> {
     if config.initial_cluster.is_empty() {
         return Err(StartError::NotInitialised);
     }
     let is_other = |(name, url): &&(String, String)| *name != config.name && !config.peer_urls.contains(url);
     let others: Vec<String> = config.initial_cluster.iter().filter(is_other).map(|(_, url)| url.clone()).collect();
-    // Only `member add` makes a list with a member that has no name: it has not started.
+    // Only `member add` prints a list with an unnamed member, so the cluster exists.
     let existing = config.initial_cluster_state == ClusterState::Existing
         || config.initial_cluster.iter().any(|(name, _)| name.is_empty());
     if existing {
@@ -149,8 +149,9 @@ async fn listed(config: &Config) -> Result<Founding, StartError> {
         .ok_or_else(|| StartError::NotListed { name: config.name.clone() })
 }
 
-/// Joins the cluster of the list's other members, if one lives; `None` where this node is to found it. Whoever lives may end
-/// at any moment to be founded anew, too: who had decided to join then waited for a cluster that waited for him.
+/// Joins the cluster of the other listed members while it is running. Returns `None` if this node must create the
+/// cluster. Every attempt probes again: the others may be wiped at any time, and would then wait for this node to
+/// create the cluster with them.
 async fn join_while_any_lives(config: &Config, others: &[String]) -> Result<Option<Founding>, StartError> {
     let applicant = applicant(config, true);
     let began = Instant::now();
@@ -171,7 +172,7 @@ async fn join_while_any_lives(config: &Config, others: &[String]) -> Result<Opti
     }
 }
 
-/// Whether one of these is a member of a cluster that lives: that makes the list's other members late, not founders.
+/// Whether any of `urls` belongs to a running cluster. If so, the remaining listed members must join it.
 async fn any_lives(urls: &[String]) -> bool {
     for _ in 0..PROBE_ROUNDS {
         let mut probes = JoinSet::new();
@@ -190,7 +191,7 @@ async fn any_lives(urls: &[String]) -> bool {
     false
 }
 
-/// Asks these to let this node in, until one does or refuses.
+/// Retries the members at `urls` until one accepts or permanently rejects this node.
 async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result<Founding, StartError> {
     let applicant = applicant(config, must_be_added);
     let mut waiting = Waiting::new(JOIN_LIMIT);
@@ -204,10 +205,10 @@ async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result
     }
 }
 
-/// Asks the member at `url` to let this node in by a token, until it does or refuses.
+/// Joins with a token, retrying until the member at `url` accepts or permanently rejects this node.
 async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<Founding, StartError> {
     let applicant = applicant(config, false);
-    // One key for all tries: a token is used up by it, and the same key gets the same answer.
+    // All attempts use one key: the first consumes the token, and only the same key gets the same response again.
     let key = Keyring::joining_key(&config.data_dir)?;
     let mut waiting = Waiting::new(JOIN_LIMIT);
     loop {
@@ -234,7 +235,7 @@ fn from_reply(reply: JoinReply) -> Founding {
     Founding { identity, founder: false, members: members.collect() }
 }
 
-/// The peer URL for what people write: `host`, `host:port`, `https://host:port`, and `http://` where it is meant.
+/// Turns `host`, `host:port` or a URL into a peer URL. The defaults are `https` and port 2380.
 pub(super) fn peer_url(host: &str) -> String {
     let (scheme, bare) = host.split_once("://").unwrap_or(("https", host));
     let bare = bare.trim_end_matches('/');
@@ -246,7 +247,7 @@ pub(super) fn peer_url(host: &str) -> String {
     if has_port { format!("{scheme}://{bare}") } else { format!("{scheme}://{bare}:2380") }
 }
 
-/// The peer URLs to begin with.
+/// The peer URLs known at bootstrap.
 pub(super) fn first_urls(birth: Option<&Founding>) -> BTreeMap<u64, String> {
     birth.map(Founding::urls).unwrap_or_default()
 }
@@ -271,3 +272,5 @@ mod tests {
         }
     }
 }
+
+//~ JOIN_LIMIT>JOIN_TIMEOUT FORMER_LIMIT>FORMER_MEMBER_TIMEOUT Found>NodeIdentity birth>bootstrap lives>stored any_lives>any_is_running join_while_any_lives>join_running_cluster words>message waiting>retry

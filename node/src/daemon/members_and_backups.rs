@@ -1,4 +1,5 @@
-//! The Keep service: who is a member, and what is kept. On the admin socket only, which is its owner's and his group's.
+//! The Keep service: member removal, backup, restore and recovery. It is served only on the admin socket, which only
+//! its owner and group can open.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::{Daemon, SetupError, StartError, backup_upload::Upload};
 use crate::{admin, context::Context};
 
-/// How long a node that leaves waits for another to lead.
+/// How long a leaving node waits for the leadership transfer.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(2);
 
 /// The service of one daemon.
@@ -29,14 +30,14 @@ impl KeepService {
         admin::ready(&self.daemon.watch_context())
     }
 
-    /// Removes a member that may go; how many vote without it.
+    /// Removes a member if that is safe. The reply has the number of remaining voters.
     async fn remove(&self, context: &Context, asker: &Asker, id: NodeId) -> Result<RemoveNodeReply, Status> {
         let view = context.view.with_current_voters(&context.raft);
         membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         let remove = Command::MemberRemove { id };
         let done = context.raft.propose_as(asker, remove).await.map_err(|error| admin::from_raft(&error))?;
         let Answer::Member(Member { id, name, .. }) = done.response else {
-            return Err(Status::internal("the removal was answered with something else"));
+            return Err(Status::internal("unexpected response to the member removal"));
         };
         let left = view.voters.iter().filter(|voter| **voter != id).count();
         Ok(RemoveNodeReply { id: hex_id(id), name, voters_left: u32::try_from(left).unwrap_or(u32::MAX) })
@@ -46,7 +47,7 @@ impl KeepService {
 fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let mut members = view.catalog.members.values();
     let found = members.find(|member| member.name == node || hex_id(member.id) == node).map(|member| member.id);
-    found.ok_or_else(|| Status::not_found(format!("no node {node}; radioctl node list shows those there are")))
+    found.ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl node list")))
 }
 
 #[tonic::async_trait]
@@ -57,14 +58,14 @@ impl Keep for KeepService {
         let (asker, context) = (Asker::of(&request), self.context()?);
         let id = find(&context.view.now(), &request.into_inner().node)?;
         if id == context.raft.node_id() {
-            let reason = "this is the node that you ask; to take it out of the cluster: radioctl node leave";
+            let reason = "a node cannot remove itself with this command; use: radioctl node leave";
             return Err(Status::failed_precondition(reason));
         }
         Ok(Response::new(self.remove(&context, &asker, id).await?))
     }
 
-    /// New listeners and sources are sent elsewhere first, then another leads, then this node is removed; it stops when
-    /// the others have let go of it, which ends its sources' connections: their encoders come back at another node.
+    /// Drains this node, transfers leadership, then removes the node. It stops once the others have dropped it. That
+    /// disconnects its sources, whose encoders reconnect to another node.
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {
         let (asker, context) = (Asker::of(&request), self.context()?);
         let (raft, id) = (&context.raft, context.raft.node_id());
@@ -75,7 +76,7 @@ impl Keep for KeepService {
         if raft.leads()
             && let Err(error) = raft.hand_over(None, HAND_OVER_LIMIT).await
         {
-            tracing::warn!(%error, "leadership could not be handed over before leaving");
+            tracing::warn!(%error, "cannot transfer leadership before leaving");
         }
         Ok(Response::new(self.remove(&context, &asker, id).await?))
     }
@@ -113,10 +114,10 @@ impl Keep for KeepService {
         let confirm = request.into_inner().confirm;
         let own = hex_id(context.raft.cluster_id());
         if !confirm.is_empty() && confirm != own {
-            return Err(Status::invalid_argument(format!("{confirm} is not this cluster: it is {own}")));
+            return Err(Status::invalid_argument(format!("{confirm} is not this cluster's id, which is {own}")));
         }
         if context.raft.barrier().await.is_ok() {
-            let reason = "a majority of the cluster answers: there is nothing to recover; a dead node is removed with \
+            let reason = "the cluster has a majority, so there is nothing to recover; remove a dead node with \
                           radioctl node remove NAME";
             return Err(Status::failed_precondition(reason));
         }
@@ -139,7 +140,7 @@ impl Keep for KeepService {
     }
 }
 
-/// What would be given up, and what this node has.
+/// Describes the voters that a recovery would drop, and this node's log position.
 fn picture(context: &Context) -> RecoverReply {
     let (view, status) = (context.view.now(), context.raft.status());
     let voter = |id: &NodeId| Voter {
@@ -163,3 +164,5 @@ fn not_set_up(error: &SetupError) -> Status {
         SetupError::Start(_) => Status::failed_precondition(error.to_string()),
     }
 }
+
+//~ HAND_OVER_LIMIT>TRANSFER_TIMEOUT picture>recovery_preview not_set_up>setup_status heard>report

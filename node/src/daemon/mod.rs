@@ -1,4 +1,4 @@
-//! A node as a value: started, asked, stopped. Several run in one process in the demo and in tests.
+//! Starts and stops a node. A node is a plain value, so the demo and the tests run several in one process.
 
 mod ask_to_join;
 mod backup_upload;

@@ -1,4 +1,4 @@
-//! [`Node`]: everything of one node that is a member of a cluster.
+//! [`Node`]: a running cluster member.
 
 use std::{sync::Arc, time::Duration};
 
@@ -31,53 +31,54 @@ use super::{
 };
 use crate::{config::Config, context::Context};
 
-/// Entries between snapshots, and kept behind one for followers that lag (raft-store's defaults).
+/// Entries between snapshots (raft-store's default).
 const SNAPSHOT_EVERY_ENTRIES: u64 = 5_000;
-/// Up to so many more by a node's id, so that not all write theirs at the same entry: it costs a disk, and whatever goes
-/// wrong with one must not go wrong everywhere at once.
+/// Up to this many entries are added, depending on the node id, so that nodes snapshot at different times. A snapshot
+/// loads the disk, and a failure must not hit all nodes at once.
 const SNAPSHOTS_APART_ENTRIES: u64 = 2_500;
-/// See [`SNAPSHOT_EVERY_ENTRIES`].
+/// Entries kept behind a snapshot for lagging followers (raft-store's default).
 const KEEP_ENTRIES: u64 = 2_000;
 
-/// What a node without TLS says at every start.
-const PLAIN: &str = "connections between the nodes of this cluster are not encrypted, nor does anybody prove who he is: \
-    whoever reaches port 2380 owns the cluster. Turn it to TLS, without an interruption, by: radioctl cluster secure";
+/// The warning that a node without TLS logs at every start.
+const PLAIN: &str = "connections between the nodes of this cluster are not encrypted or authenticated: anyone who can \
+reach port 2380 controls the cluster. Switch to TLS without downtime: radioctl cluster secure";
 
-// What stopping may take: ten seconds in all, of the fifteen that the process has (`watchdog::Ending`).
+// The shutdown timeouts below add up to 10 of the 15 seconds that the watchdog allows.
 
-/// How long stopping waits for another node to lead, at most twice: ten times what it takes.
+/// Timeout for a leadership transfer, about ten times its usual duration. Shutdown tries at most twice.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(1);
 
-/// How long the node's parts are given to end: sources and listeners are told, and leases given back.
+/// How long the subsystems get to disconnect sources and listeners and to revoke leases.
 const PARTS_STOP: Duration = Duration::from_secs(4);
 
-/// And the tasks that they stand on.
+/// How long the core tasks get to stop.
 const CORE_STOP: Duration = Duration::from_secs(1);
 
-/// In place of each of these two where listeners were left to the next process: they stand still until that runs.
+/// Replaces both timeouts above after a connection handover, because listeners get no audio until the next process
+/// runs.
 const HURRIED_STOP: Duration = Duration::from_millis(500);
 
-/// How long the consensus is given to flush and close.
+/// How long Raft gets to flush and close.
 const CONSENSUS_STOP: Duration = Duration::from_secs(3);
 
-/// How a node that is not on disk yet comes to be.
+/// How a node gets its identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Start {
-    /// As it is on disk, or as `--initial-cluster` has it.
+    /// Use the identity on disk, or bootstrap from `--initial-cluster`.
     #[default]
     Found,
-    /// As the first member of a new cluster.
+    /// Create a new cluster.
     Init,
-    /// As a member of the cluster that this host is of, without TLS.
+    /// Join this host's cluster, without TLS.
     Join(String),
-    /// As a member of the cluster that this host is of, by a join token.
+    /// Join this host's cluster with a join token.
     JoinByToken(String, JoinToken),
 }
 
-/// A node that runs. Dropping it without [`Node::stop`] leaves its tasks to the runtime.
+/// A running node. If it is dropped without [`Node::stop`], its tasks keep running.
 pub struct Node {
     context: Context,
-    /// The consensus' last: cancelled after the parts have ended, since they use it to say good-bye.
+    /// Stops the core tasks. Cancelled after the subsystems have stopped, because their shutdown needs Raft.
     core_stop: CancellationToken,
     core_tasks: TaskTracker,
     fatal: watch::Receiver<Option<String>>,
@@ -87,18 +88,18 @@ impl Node {
     /// Starts the node that is on disk, or that `--initial-cluster` lists.
     ///
     /// # Errors
-    /// [`StartError`]; `NotInitialised` where there is neither.
+    /// [`StartError`]; `NotInitialised` if neither exists.
     pub async fn start(config: Config) -> Result<Self, StartError> {
         Self::start_as(config, Start::Found).await
     }
 
-    /// Starts a node, and makes it somebody first where it is not on disk.
+    /// Starts a node, first creating its identity if there is none on disk.
     ///
     /// # Errors
-    /// [`StartError`]; `AlreadyMember` where it is on disk and `start` is not [`Start::Found`].
+    /// [`StartError`]; `AlreadyMember` if `start` creates or joins a cluster but an identity exists.
     pub async fn start_as(config: Config, start: Start) -> Result<Self, StartError> {
         recover::finish(&config).await?;
-        // Who only waits needs no port, and is not ended by one that is taken.
+        // A daemon that only waits for `init` or `join` needs no ports, so a port conflict must not stop it.
         if start == Start::Found && config.initial_cluster.is_empty() && identity::on_disk(&config)?.is_none() {
             return Err(StartError::NotInitialised);
         }
@@ -125,34 +126,34 @@ impl Node {
             return Err(error);
         }
         fd_store::finish();
-        node.context.lasting.finish("the word that this node is ready", node.context.clone(), |context, _| {
+        node.context.lasting.finish("readiness announcer", node.context.clone(), |context, _| {
             Box::pin(ready::announce(context.clone()))
         });
         Ok(node)
     }
 
-    /// What the node's parts share.
+    /// The state shared by the node's subsystems.
     #[must_use]
     pub fn context(&self) -> &Context {
         &self.context
     }
 
-    /// Becomes `Some` when the consensus stopped for good: the process must end.
+    /// Becomes `Some` when Raft has failed permanently. The process must then exit.
     #[must_use]
     pub fn watch_fatal(&self) -> watch::Receiver<Option<String>> {
         self.fatal.clone()
     }
 
-    /// Leaves listeners and sources to the next process; the node has to be stopped then.
+    /// Hands listeners and sources to the next process. The caller must then stop the node.
     pub(super) async fn leave_connections(&self) {
-        // While they are still served.
+        // Transfer leadership while the connections are still being served.
         self.hand_over().await;
         if let Err(error) = fd_store::leave(&self.context).await {
-            tracing::error!(%error, "listeners and sources could not be handed over; they have to connect anew");
+            tracing::error!(%error, "cannot hand over listeners and sources; they must reconnect");
         }
     }
 
-    /// Stops the node: listeners and sources first, the consensus last. Takes at most ten seconds, whatever is stuck.
+    /// Stops the node: listeners and sources first, Raft last. Takes at most ten seconds, even if a task is stuck.
     pub async fn stop(self) {
         self.context.metrics.life.set_ready(false);
         let hurries = self.context.http.handover.frozen.is_cancelled();
@@ -166,38 +167,38 @@ impl Node {
             stop.cancel();
             tasks.close();
             if timeout(limit, tasks.wait()).await.is_err() {
-                tracing::warn!(tasks = tasks.len(), "some tasks did not end in {limit:?}; left behind");
+                tracing::warn!(tasks = tasks.len(), "some tasks did not stop within {limit:?}; abandoning them");
             }
         }
-        // It may have been chosen again meanwhile.
+        // This node may have been elected again in the meantime.
         if !hurries {
             self.hand_over().await;
         }
         match timeout(CONSENSUS_STOP, self.context.raft.consensus().shutdown()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "the consensus did not stop cleanly"),
-            Err(_) => tracing::warn!("the consensus did not stop in {CONSENSUS_STOP:?}"),
+            Ok(Err(error)) => tracing::warn!(%error, "Raft did not stop cleanly"),
+            Err(_) => tracing::warn!("Raft did not stop within {CONSENSUS_STOP:?}"),
         }
     }
 }
 
 impl Node {
-    /// Lets another node lead, so that nobody has to miss this one first.
+    /// Transfers leadership, so that the other nodes need not wait for an election timeout.
     async fn hand_over(&self) {
         let raft = &self.context.raft;
         if !raft.leads() || raft.status().voters.len() < 2 {
             return;
         }
-        // Whom the others reach; where that is not known, whoever has most of the log.
+        // Prefer a node that the others can reach. If that is unknown, choose the one with the longest log.
         let to = successor(&self.context.view.now(), &raft.status().matched);
         match raft.hand_over(to, HAND_OVER_LIMIT).await {
-            Ok(to) => tracing::info!(to = %format_args!("{to:x}"), "leadership is handed over"),
-            Err(error) => tracing::warn!(%error, "leadership could not be handed over; the others elect a leader"),
+            Ok(to) => tracing::info!(to = %format_args!("{to:x}"), "transferred leadership"),
+            Err(error) => tracing::warn!(%error, "cannot transfer leadership; the other nodes will elect a leader"),
         }
     }
 }
 
-/// Consensus, connections and view: what the parts stand on.
+/// Raft, peer connections and the cluster view, on which all subsystems depend.
 struct Core {
     node: Node,
 }
@@ -225,7 +226,7 @@ impl Core {
         };
         let consensus = Consensus::open(options, found.identity.clone(), transport, observer.clone()).await?;
         first_release::record_if_done(&config, &consensus).await;
-        // What was on disk was applied before anybody watched.
+        // Entries on disk were applied before the observer was watching.
         consensus.read(|machine| observer.publish(machine));
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);
         let raft = RaftHandle::new(consensus, identity, peers.clone(), claims, quota_bytes, config.given.clone());
@@ -250,19 +251,19 @@ impl Core {
 }
 
 impl Node {
-    /// The owner of the tasks that end after the parts.
+    /// The supervisor of the core tasks, which stop after the subsystems.
     fn core_lasting(&self) -> Lasting {
         let broken = self.context.metrics.broken_tasks_total.clone();
         Lasting::new(self.core_tasks.clone(), self.core_stop.clone(), broken)
     }
 
-    /// Does what is left of the node's birth.
+    /// Finishes the node's bootstrap, if it is incomplete.
     async fn grow_up(&self, birth: Option<Founding>) -> Result<(), StartError> {
         let Some(birth) = birth else { return Ok(()) };
         if birth.founder {
             self.context.raft.consensus().bootstrap(birth.urls()).await?;
         }
-        self.core_lasting().finish("this node's birth", (self.context.clone(), birth), |(context, birth), stop| {
+        self.core_lasting().finish("bootstrap", (self.context.clone(), birth), |(context, birth), stop| {
             Box::pin(async move {
                 let looking = wrong_cluster::watch(context.clone(), birth.clone());
                 stop.run_until_cancelled(async { tokio::join!(settle(context, birth), looking) }).await;
@@ -272,7 +273,8 @@ impl Node {
     }
 }
 
-/// Proposes the cluster's first command and settings if it falls to this node, and forgets the birth when the log says it all.
+/// On a founding leader, proposes the cluster's first command and settings. Deletes the bootstrap record once the log
+/// holds them.
 async fn settle(context: &Context, birth: &Founding) {
     let raft = &context.raft;
     let mut status = raft.watch_status();
@@ -285,7 +287,7 @@ async fn settle(context: &Context, birth: &Founding) {
             let config = context.config.clone();
             let forgotten = tokio::task::spawn_blocking(move || Founding::forget(&config.data_dir)).await;
             if let Err(error) = forgotten.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
-                tracing::warn!(%error, "the file about this node's birth could not be removed; it does no harm");
+                tracing::warn!(%error, "cannot delete the bootstrap record; this is harmless");
             }
             return;
         }
@@ -298,13 +300,15 @@ async fn settle(context: &Context, birth: &Founding) {
             match done {
                 Ok(()) => continue,
                 Err(error) if matches!(error.refusal(), Some(Refusal::AlreadyInitialised)) => {}
-                Err(error) => tracing::warn!(%error, "the cluster could not be begun yet; trying again"),
+                Err(error) => tracing::warn!(%error, "cannot initialize the cluster yet; retrying"),
             }
         }
-        // News of the consensus, or a while: being made a member does not show in the status.
+        // Also wake on a timer, because becoming a member does not change the Raft status.
         tokio::select! {
             Ok(()) = status.changed() => {}
             () = sleep(backoff.step()) => {}
         }
     }
 }
+
+//~ PLAIN>NO_TLS_WARNING HAND_OVER_LIMIT>TRANSFER_TIMEOUT Found#0>Existing leave_connections>hand_over_connections hand_over>transfer_leadership hurries>is_handover core_lasting>core_supervisor grow_up>finish_bootstrap birth>record pictures>views front_listeners>http_listeners settle>complete_bootstrap

@@ -1,4 +1,4 @@
-//! The node's ports, bound before anything else is done.
+//! Binds the node's ports at the beginning of startup.
 
 use std::{io::ErrorKind, net::SocketAddr, time::Duration};
 
@@ -8,12 +8,11 @@ use tokio::{net::TcpListener, time::Instant};
 
 use super::StartError;
 
-/// How long a port in use is waited for: that of a daemon that was killed a moment ago becomes free when it is gone.
+/// How long to wait for a port in use. A daemon that was just killed frees its ports when it is gone.
 const PORT_PATIENCE: Duration = Duration::from_secs(2);
-/// How often it is tried meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Binds all of them, or says which cannot be and by what option it is set.
+/// Binds all addresses. An error names the failed address and the option that sets it.
 pub(super) async fn bind_all(
     addrs: &[SocketAddr],
     what: &'static str,
@@ -42,7 +41,7 @@ pub(super) async fn bind_all(
     Ok(listeners)
 }
 
-/// The socket that this process was started with, or a new one.
+/// Uses the inherited socket for `addr`, or binds a new one.
 fn bind(addr: SocketAddr) -> std::io::Result<TcpListener> {
     inherited::tcp_listener(addr)?.map_or_else(|| server::bind(addr), TcpListener::from_std)
 }
@@ -65,3 +64,5 @@ mod tests {
         drop(bound);
     }
 }
+
+//~ PORT_PATIENCE>BIND_TIMEOUT LOOK_EVERY>POLL_INTERVAL a_port_that_becomes_free_in_a_moment_is_waited_for_and_one_that_does_not_is_named>busy_port_is_retried_and_then_reported

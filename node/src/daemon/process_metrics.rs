@@ -1,10 +1,10 @@
-//! What Prometheus' clients say of their process (`process_*`): memory, files, and when it began.
+//! The standard Prometheus `process_*` metrics: memory, file descriptors and start time.
 
 use autoradio_runtime::uptime::Life;
 use prometheus_client::{metrics::gauge::Gauge, registry::Registry};
 use rustix::process::{Resource, getrlimit};
 
-/// Adds what the system says of this process; what it does not say is left out.
+/// Registers the process metrics that the system provides.
 pub(super) fn register(registry: &mut Registry, life: &Life) {
     let mut gauge = |name: &str, help: &str, value: Option<u64>| {
         let Some(value) = value else { return };
@@ -14,7 +14,7 @@ pub(super) fn register(registry: &mut Registry, life: &Life) {
     };
     gauge("process_resident_memory_bytes", "Memory in use", resident_bytes());
     gauge("process_open_fds", "Open files", open_files());
-    gauge("process_max_fds", "How many there may be", getrlimit(Resource::Nofile).current);
+    gauge("process_max_fds", "Maximum number of open files", getrlimit(Resource::Nofile).current);
     let started = u64::try_from(life.started_at().as_second()).ok();
     gauge("process_start_time_seconds", "When the node started, in seconds since 1970", started);
 }
@@ -27,7 +27,7 @@ fn resident_bytes() -> Option<u64> {
 }
 
 fn open_files() -> Option<u64> {
-    // One of them is the folder that is read.
+    // One descriptor is the directory being read.
     u64::try_from(std::fs::read_dir("/proc/self/fd").ok()?.count().saturating_sub(1)).ok()
 }
 

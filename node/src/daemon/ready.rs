@@ -30,13 +30,13 @@ pub(super) async fn announce(context: Context) {
             tracing::warn!("no majority: serving from the last known configuration");
             catch_up(&context).await;
         }
-        // A node that is told to restart again at once keeps its turn.
+        // A node that is restarted again right away keeps its restart lock.
         context.http.handover.until_begun(super::restart_turn::give_back(&context.raft, &context.config.name)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }
 
-/// Returns when the node has applied what the cluster had when it asked.
+/// Returns when the node has applied everything that was committed before the call.
 async fn catch_up(context: &Context) {
     let mut backoff = Backoff::new(RETRY.0, RETRY.1);
     while let Err(error) = context.raft.barrier().await {
@@ -53,8 +53,8 @@ async fn isolated_with_configuration(context: &Context) {
     }
 }
 
-/// Until the others know this node's addresses, they send it nobody. They also take it for a node that has never started, which may
-/// join again under its id.
+/// Whether the member list has this node's addresses. Until it does, other nodes send no clients here. They also treat
+/// this node as never started, so another machine could join under its id.
 fn is_published(context: &Context, catalog: &Catalog) -> bool {
     context.config.client_urls.is_empty()
         || catalog.members.get(&context.raft.node_id()).is_some_and(|member| !member.client_urls.is_empty())

@@ -1,8 +1,8 @@
-//! New clusters of old states: from a backup, or, where a majority is lost for good, from what the last node has. Both have
-//! a new cluster id and new node ids, so that no node of before is let in, or lets in, by mistake.
+//! Creates a new cluster from existing state: a backup, or the last node's data after the majority is permanently lost.
+//! The cluster and the node get new ids, so old and new nodes cannot accept each other by mistake.
 //!
-//! The new node is made whole in a folder of its own. Until that gets its last name, all is as before; from then on the new one
-//! is put in its place, now or at the next start, wherever the power, a signal or a disk broke it off.
+//! The new node is built in a staging directory. Renaming that directory is the commit point: until then nothing has
+//! changed. Afterwards the new node is moved into place, at the next start if a crash interrupts that.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -18,12 +18,12 @@ use autoradio_store::{Consensus, Identity};
 use super::{Founding, StartError, identity, removed};
 use crate::config::Config;
 
-/// The folder in which a new node is made, and what it is called when it is whole.
+/// The staging directory while the new node is being built.
 const MAKING: &str = "reborn.making";
-/// See [`MAKING`].
+/// The staging directory once the new node is complete.
 const MADE: &str = "reborn";
 
-/// A cluster that was made of a state.
+/// A cluster created from existing state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Made {
     pub(super) identity: Identity,
@@ -43,20 +43,20 @@ fn clear(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes the folder of a new cluster's only node with this state; what was there before it is kept where it is told. Blocks.
+/// Creates the data of a single-node cluster from `state`. Also returns where any previous data was moved. Blocks.
 pub(super) fn make(config: &Config, state: Machine) -> Result<(Made, Option<PathBuf>), StartError> {
     let made = make_beside(config, state)?;
     Ok((made, put_in_place(config)?))
 }
 
-/// Makes all of it, and decides.
+/// Builds the new node in the staging directory and commits it.
 fn make_beside(config: &Config, state: Machine) -> Result<Made, StartError> {
     let (making, io) = (config.data_dir.join(MAKING), failed(&config.data_dir));
     clear(&making).and_then(|()| clear(&config.data_dir.join(MADE))).map_err(&io)?;
     DirBuilder::new().recursive(true).mode(0o700).create(&making).map_err(&io)?;
     let beside = Config { data_dir: making.clone(), ..config.clone() };
     let Founding { identity, members, .. } = identity::alone(&beside)?;
-    let first = members.into_iter().next().expect("a node that is alone is the one in the list");
+    let first = members.into_iter().next().expect("a single-node cluster has one member");
     let member =
         Member { id: first.id, name: first.name, peer_urls: vec![first.peer_url.clone()], ..Member::default() };
     let state = state.reborn(identity.cluster_id, &member);
@@ -66,7 +66,7 @@ fn make_beside(config: &Config, state: Machine) -> Result<Made, StartError> {
         cluster = %hex_id(identity.cluster_id),
         node = %hex_id(identity.node_id),
         revision = state.revision(),
-        "a new cluster is made of an old state"
+        "created a new cluster from existing state"
     );
     Ok(Made { identity, revision: state.revision(), mounts: state.catalog().mounts.len() })
 }
@@ -75,8 +75,8 @@ fn sync(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Puts a new node that was made whole in its place; where the one before it is kept, if there was one. Begins anew wherever it was
-/// broken off, and does nothing where there is no new node. Blocks.
+/// Moves a committed new node into place, and returns where any previous data was moved. Safe to repeat after a crash.
+/// Does nothing if there is no new node. Blocks.
 pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartError> {
     let (made, io) = (config.data_dir.join(MADE), failed(&config.data_dir));
     let (new, own) = (made.join("raft"), identity::raft_dir(config));
@@ -86,32 +86,32 @@ pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartErro
             kept = Some(removed::put_aside(config, "lost").map_err(&io)?);
         }
         Founding::forget(&config.data_dir).map_err(&io)?;
-        // Certificates of the cluster before are of no use in this one.
+        // The previous cluster's certificates are useless in the new one.
         Keyring::replace(&config.data_dir, &made)?;
-        // Last: who finds it there finds all the rest.
+        // This rename comes last, so its result proves that the other steps are done.
         fs::rename(&new, &own).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
     }
     clear(&made).map_err(&io)?;
     Ok(kept)
 }
 
-/// Finishes what was broken off, before a node starts.
+/// Completes an interrupted recovery before the node starts.
 pub(super) async fn finish(config: &Config) -> Result<(), StartError> {
     let config = config.clone();
     let kept = tokio::task::spawn_blocking(move || put_in_place(&config)).await;
     if let Some(kept) = kept.map_err(|error| StartError::Part { part: "the recovery", reason: error.to_string() })?? {
-        tracing::warn!(kept = %kept.display(), "a recovery that was broken off is finished; what there was is kept");
+        tracing::warn!(kept = %kept.display(), "completed an interrupted recovery; the previous data was kept");
     }
     Ok(())
 }
 
-/// Makes a new cluster of what is in this node's folder, which is kept beside. The node must have stopped.
+/// Creates a new cluster from this node's data and keeps the old directory. The node must be stopped.
 pub(super) async fn recover(config: &Config) -> Result<(Made, PathBuf), StartError> {
     let saved = Consensus::salvage(&identity::raft_dir(config)).await?;
     let config = config.clone();
     let made = tokio::task::spawn_blocking(move || {
         let (made, kept) = make(&config, saved.machine)?;
-        // Told where it was put, if it was put anywhere: it was read a moment ago.
+        // `kept` is expected to be set, because the directory was just read.
         Ok((made, kept.unwrap_or(config.data_dir)))
     });
     made.await.map_err(|error| StartError::Part { part: "the recovery", reason: error.to_string() })?
@@ -132,18 +132,19 @@ mod tests {
         Consensus::identity(&identity::raft_dir(config)).unwrap()
     }
 
-    /// Broken off between two of its steps, a recovery left a node without a folder, or with another cluster's certificates.
+    /// Regression: an interrupted recovery left a node without a Raft directory, or with another cluster's
+    /// certificates.
     #[test]
     fn a_new_node_is_put_in_its_place_from_wherever_it_was_broken_off() {
         let folder = tempfile::tempdir().unwrap();
         let config = Config { data_dir: folder.path().into(), ..crate::config::fixture::config() };
         let (first, kept) = make(&config, state("a")).unwrap();
         assert_eq!((lives(&config), kept), (Some(first.identity.clone()), None));
-        // Broken off before it was whole: all is as before.
+        // Interrupted before the commit point: nothing changes.
         fs::create_dir_all(folder.path().join(MAKING).join("raft")).unwrap();
         assert_eq!(put_in_place(&config).unwrap(), None);
         assert_eq!(lives(&config), Some(first.identity.clone()));
-        // After: at each of the steps that follow.
+        // Interrupted at each step after the commit point.
         let mut last = first.identity;
         for step in 0..3 {
             let made = make_beside(&config, state("b")).unwrap();
@@ -162,3 +163,5 @@ mod tests {
         assert_eq!(put_in_place(&config).unwrap(), None, "nothing more is to be done");
     }
 }
+
+//~ MAKING>STAGING_DIR MADE>COMMITTED_DIR Made>NewCluster make_beside>stage lives>stored_identity a_new_node_is_put_in_its_place_from_wherever_it_was_broken_off>recovery_resumes_after_a_crash_at_any_step

@@ -1,4 +1,4 @@
-//! A node that was removed from its cluster: it serves no more, keeps what it had out of the way, and can join anew.
+//! Handles this node's removal from its cluster. The node stops serving and moves its data aside, so it can join again.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,14 +12,14 @@ use super::{Founding, identity};
 use crate::notify;
 use crate::{config::Config, context::Context};
 
-/// How often it is looked whether this node's own log says it.
+/// How often the local log is checked for the removal.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Who asked for the removal by way of this node is answered first.
+/// Delay before stopping, so that a client that requested the removal through this node gets its response.
 const LAST_WORD: Duration = Duration::from_millis(300);
 
-/// Waits until this node is no member any more: by the word of one that is, or by its own log. While the consensus still
-/// counts on it, it is needed, and goes on.
+/// Waits until another member or the local log reports this node's removal. The node keeps running while Raft still
+/// needs it.
 pub(super) async fn wait(context: &Context) {
     let mut told = context.peers.watch_removed();
     let raft = &context.raft;
@@ -29,40 +29,40 @@ pub(super) async fn wait(context: &Context) {
     tokio::time::sleep(LAST_WORD).await;
 }
 
-/// Puts the folder of the consensus out of the way; where to. The node must have stopped.
+/// Moves the Raft directory aside and returns its new path. The node must be stopped.
 pub(super) fn put_aside(config: &Config, why: &str) -> std::io::Result<PathBuf> {
     let dir = identity::raft_dir(config);
     let aside = free_name(&dir, why);
     std::fs::rename(&dir, &aside)?;
-    // A birth that was not over is over now.
+    // Abandon any unfinished bootstrap.
     Founding::forget(&config.data_dir)?;
     std::fs::File::open(&config.data_dir)?.sync_all()?;
     Ok(aside)
 }
 
-/// `raft.removed-1790000000`, with a number more where that is taken.
+/// An unused name such as `raft.removed-1790000000`. The number is incremented if the name is taken.
 fn free_name(dir: &Path, why: &str) -> PathBuf {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let name = |number: u64| dir.with_extension(format!("{why}-{number}"));
     (now..).map(name).find(|path| !path.exists()).unwrap_or_else(|| name(0))
 }
 
-/// Says what has happened, and how to go on.
+/// Logs the removal and how to join again.
 pub(super) fn tell(context: &Context, kept: &std::io::Result<PathBuf>) {
     let (name, raft) = (&context.config.name, &context.raft);
     let (id, cluster) = (hex_id(raft.node_id()), hex_id(raft.cluster_id()));
     let kept = match kept {
-        Ok(path) => format!("what it had is kept in {}", path.display()),
+        Ok(path) => format!("its data is kept in {}", path.display()),
         Err(error) => {
             let dir = identity::raft_dir(&context.config);
-            format!("what it had could not be put aside ({error}): move {} away", dir.display())
+            format!("its data could not be moved aside ({error}): move {} away", dir.display())
         }
     };
     tracing::error!(
-        "this node ({name}, {id}) was removed from cluster {cluster}: it serves no more; {kept}. To join anew, under a \
+        "this node ({name}, {id}) was removed from cluster {cluster} and has stopped serving; {kept}. To join again under a \
          new id: autoradio-node join HOST"
     );
-    notify::status(&format!("removed from cluster {cluster}; to join anew: autoradio-node join HOST"));
+    notify::status(&format!("removed from cluster {cluster}; to join again: autoradio-node join HOST"));
 }
 
 #[cfg(test)]
@@ -79,3 +79,5 @@ mod tests {
         assert_ne!(free_name(&raft, "removed"), first);
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL LAST_WORD>RESPONSE_GRACE told>removed tell>report

@@ -1,8 +1,8 @@
-//! Which requests port 2379 looks at: one look at each, before any service has it.
+//! Protects port 2379 from web pages (CSRF and DNS rebinding). The check runs before any service sees a request.
 //!
-//! Any web page can send to the port of the machine that it is looked at with, and needs to ask nobody first as long as it
-//! sends what a form could. So what a browser sends for a page is refused, whatever it is for; this port has no pages.
-//! gRPC is taken in its own form only, which no browser can send without TLS.
+//! Any web page can send form-like requests to the visitor's own machine without a CORS preflight. This port serves no
+//! pages, so every request made on behalf of a page is rejected. gRPC is accepted only over HTTP/2 with its own content
+//! type, which browsers cannot send without TLS.
 
 use std::sync::Arc;
 
@@ -22,23 +22,23 @@ use super::http::Encrypted;
 /// gRPC's content type (<https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>).
 const GRPC: &str = "application/grpc";
 
-/// Names and addresses that this node is known by; those with a dot with all below them.
+/// The host names and addresses of this node. A name with a dot also covers its subdomains.
 #[derive(Clone)]
 pub(super) struct Names {
-    /// Its own.
+    /// The node's own names.
     pub(super) own: Arc<[String]>,
-    /// Where the cluster's domain is.
+    /// Provides the cluster's domain.
     pub(super) view: ViewHandle,
 }
 
-/// Why a request is not looked at further.
+/// Why a request was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum Unfit {
-    #[error("autoradio: requests from web pages are refused: send none with an Origin")]
+    #[error("autoradio: requests from web pages are refused: do not send an Origin header")]
     Page,
     #[error(
-        "autoradio: this node does not know itself as {0:?}, and a browser may have been led here by a name that is somebody \
-         else's; use its address, or a name that --advertise-client-urls or the cluster's domain tells"
+        "autoradio: unknown host name {0:?}, rejected to prevent DNS rebinding; use this node's address, a name from \
+        --advertise-client-urls, or the cluster's domain"
     )]
     Name(String),
     #[error("autoradio: this path takes gRPC: HTTP/2 with the content type application/grpc; for JSON see /v3/")]
@@ -60,7 +60,7 @@ impl Unfit {
     }
 }
 
-/// Refuses what a browser sends for a web page; for the whole port.
+/// Middleware for the whole port that rejects requests made on behalf of a web page.
 pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, next: Next) -> Response {
     let encrypted = request.extensions().get::<Encrypted>().is_some();
     let asked = Asked { method: request.method(), version: request.version(), headers: request.headers(), encrypted };
@@ -70,7 +70,7 @@ pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, n
     }
 }
 
-/// Refuses what is not gRPC; for its services.
+/// Middleware for the gRPC services that rejects other protocols.
 pub(super) async fn only_grpc(request: Request, next: Next) -> Response {
     if request.version() == Version::HTTP_2 && is_grpc(request.headers()) {
         return next.run(request).await;
@@ -78,14 +78,15 @@ pub(super) async fn only_grpc(request: Request, next: Next) -> Response {
     Unfit::NoGrpc.answer(request.headers())
 }
 
-/// Whether a request is one of gRPC's. `application/grpc-web` is another protocol, which browsers speak.
+/// Whether the content type is gRPC. `application/grpc-web` does not count: it is a different protocol, which browsers
+/// can send.
 pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let rest = kind.and_then(|kind| kind.strip_prefix(GRPC));
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['+', ';']))
 }
 
-/// What a request's head says.
+/// The parts of a request that the checks need.
 struct Asked<'a> {
     method: &'a Method,
     version: Version,
@@ -99,7 +100,7 @@ impl Asked<'_> {
     }
 
     fn check(&self, names: &[String], domain: &str) -> Result<(), Unfit> {
-        // Browsers put it on whatever can change something, and scripts cannot take it away.
+        // Browsers add `Origin` to every request that can change state, and scripts cannot remove it.
         if self.headers.contains_key(ORIGIN) || !self.is_own_wish() {
             return Err(Unfit::Page);
         }
@@ -109,8 +110,8 @@ impl Asked<'_> {
         }
     }
 
-    /// Whether it is the wish of who sits before the browser, as far as that says so (<https://www.w3.org/TR/fetch-metadata/>):
-    /// an address that was typed, or a link that was followed.
+    /// Whether the user typed the address or followed a link, according to the browser
+    /// (<https://www.w3.org/TR/fetch-metadata/>).
     fn is_own_wish(&self) -> bool {
         match self.word("sec-fetch-site") {
             "" | "none" | "same-origin" => true,
@@ -121,15 +122,15 @@ impl Asked<'_> {
         }
     }
 
-    /// Whether a browser may have sent it that was told another address for a page's own name (DNS rebinding), so that the
-    /// page may read the answer. With TLS the certificate would be another's, and without it no browser speaks HTTP/2.
+    /// Whether the request could be DNS rebinding, which would let a page read the response. With TLS, the certificate
+    /// would not match. Without TLS, browsers do not use HTTP/2.
     fn may_be_led(&self) -> bool {
         let is_browser =
             self.headers.contains_key(ACCEPT_LANGUAGE) || self.word(USER_AGENT.as_str()).starts_with("Mozilla/");
         is_browser && !self.encrypted && self.version != Version::HTTP_2
     }
 
-    /// The name that it was sent to.
+    /// The `Host` header without its port.
     fn host(&self) -> Option<&str> {
         let host = self.headers.get(HOST)?.to_str().ok()?;
         let end = if host.starts_with('[') { host.find(']').map(|end| end + 1) } else { host.find(':') };
@@ -137,13 +138,13 @@ impl Asked<'_> {
     }
 }
 
-/// Whether a name cannot be a stranger's: an address, a name without a dot, or one that this node is known by.
+/// Whether an attacker cannot control `host`: it is an address, a name without a dot, or one of this node's names.
 fn is_known(host: &str, names: &[String], domain: &str) -> bool {
     let host = host.trim_end_matches('.');
     let is_address = host.starts_with('[') || host.parse::<std::net::IpAddr>().is_ok();
     let is_below = |name: &str| {
         let rest = host.len().checked_sub(name.len()).filter(|rest| host.is_char_boundary(*rest));
-        // A name without a dot may be a top-level domain, too: whoever is below that is anybody.
+        // A name without a dot may also be a top-level domain, whose subdomains anyone can register.
         let is_zone = name.contains('.') || name == "localhost";
         rest.is_some_and(|rest| {
             host[rest..].eq_ignore_ascii_case(name) && (rest == 0 || is_zone && host[..rest].ends_with('.'))
@@ -192,7 +193,7 @@ mod tests {
         assert_eq!(check(&Method::GET, &led, false), Err(Unfit::Name("evil.example".into())));
         assert_eq!(check(&Method::GET, &led, true), Ok(()), "the certificate was right");
         let program = [("host", "etcd.lan:2379"), ("user-agent", "Prometheus/3.1")];
-        assert_eq!(check(&Method::GET, &program, false), Ok(()), "whatever name it has");
+        assert_eq!(check(&Method::GET, &program, false), Ok(()), "programs may use any host name");
         let by_agent = [("host", "evil.example"), ("user-agent", "Mozilla/5.0")];
         assert!(check(&Method::GET, &by_agent, false).is_err());
         for known in [
@@ -222,3 +223,5 @@ mod tests {
         assert!(!of("application/grpc-web") && !of("application/grpc-web+proto") && !of("application/json") && !of(""));
     }
 }
+
+//~ Unfit>Rejection answer>to_response Asked>RequestInfo asked>info unfit>rejection word>header is_own_wish>is_user_initiated may_be_led>may_be_rebinding led>rebound stranger>foreign what_a_page_sends_is_refused_whatever_it_is_for>requests_from_web_pages_are_rejected a_browser_that_was_led_here_is_told_from_programs>dns_rebinding_is_rejected_only_for_browsers grpcs_type_is_told_from_that_of_browsers>grpc_web_is_not_grpc

@@ -1,4 +1,5 @@
-//! Nodes restart one after the other: each takes a key on a lease, and its next process gives that back when it is ready.
+//! A cluster-wide lock that makes nodes restart one at a time. A node takes a leased key, and its next process releases
+//! the key once it is ready.
 
 use std::time::Duration;
 
@@ -10,22 +11,25 @@ use autoradio_runtime::backoff::jittered;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Its value is the name of the node whose turn it is.
+/// The lock's key. Its value is the name of the holder.
 const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY);
-/// How long a node that does not come back holds up the others.
+/// How long a node that never comes back can block the others.
 const TTL_S: i64 = 120;
-/// How long a turn is waited for: fifty nodes take a few seconds each.
+/// How long to wait for the lock. Fifty nodes take a few seconds each.
 const TURN_LIMIT: Duration = Duration::from_secs(600);
-/// Without a majority nobody gives turns: longer than an election, and than the restart of the other one of two voters.
+/// How long to wait for a majority, which the lock needs. Longer than an election, or the restart of the other voter in
+/// a two-voter cluster.
 const MAJORITY_LIMIT: Duration = Duration::from_secs(20);
-/// How long one try may take.
+/// Timeout for one attempt.
 const TRY_LIMIT: Duration = Duration::from_secs(5);
-/// Between two tries.
+/// Delay between attempts.
 const TRY_EVERY: Duration = Duration::from_millis(500);
-/// After a node is ready: its sources have their claims by then, and the others have heard of it.
+/// Delay between readiness and releasing the lock. By then the node's sources hold their claims and the other nodes
+/// have seen it.
 const SETTLING: Duration = Duration::from_secs(2);
 
-/// Returns when it is this node's turn, or when there is no use in waiting. `waiting` is told for whom, every few seconds at least.
+/// Returns when this node holds the lock or waiting is pointless. At least every few seconds, `waiting` is called with
+/// what the node is waiting for.
 pub(crate) async fn take(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(&str)) {
     let (began, mut answered) = (Instant::now(), Instant::now());
     while began.elapsed() < TURN_LIMIT {
@@ -37,18 +41,18 @@ pub(crate) async fn take(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(
                     &holder.map_or("another node".into(), |holder| String::from_utf8_lossy(&holder.value).into_owned()),
                 );
             }
-            Ok(Err(error)) if error.refusal().is_some() => return tracing::warn!(%error, "restarting without a turn"),
+            Ok(Err(error)) if error.refusal().is_some() => return tracing::warn!(%error, "restarting without the restart lock"),
             _ if answered.elapsed() >= MAJORITY_LIMIT => {
-                return tracing::warn!("restarting without a turn: no majority answers");
+                return tracing::warn!("restarting without the restart lock: no majority");
             }
             _ => waiting("a majority"),
         }
         sleep(jittered(TRY_EVERY)).await;
     }
-    tracing::warn!("restarting without a turn: none came within {TURN_LIMIT:?}");
+    tracing::warn!("restarting without the restart lock: not acquired within {TURN_LIMIT:?}");
 }
 
-/// Takes the turn if it is nobody's; whose it is then.
+/// Takes the lock if it is free. Returns the current holder.
 async fn ask(raft: &RaftHandle, name: &str) -> Result<Option<KeyValue>, RaftError> {
     raft.barrier().await?;
     if holder(raft).is_none()
@@ -57,7 +61,7 @@ async fn ask(raft: &RaftHandle, name: &str) -> Result<Option<KeyValue>, RaftErro
         let free =
             Compare { key: KEY, range_end: Bytes::new(), result: CompareResult::Equal, target: CompareTarget::Mod(0) };
         let put = PutRequest { key: KEY, value: name.to_owned().into(), lease: id, ..PutRequest::default() };
-        // Where another was faster, the lease runs out with nothing on it.
+        // If another node wins the race, the unused lease simply expires.
         raft.propose(Command::Txn(TxnRequest { compare: vec![free], success: vec![Op::Put(put)], failure: vec![] }))
             .await?;
     }
@@ -69,11 +73,13 @@ fn holder(raft: &RaftHandle) -> Option<KeyValue> {
     raft.read(|machine| machine.range(&request)).ok()?.kvs.into_iter().next()
 }
 
-/// Ends the turn of this node, which has caught up, if it has one.
+/// Releases the lock if this node holds it. Call this after the node has caught up.
 pub(super) async fn give_back(raft: &RaftHandle, name: &str) {
     let Some(turn) = holder(raft).filter(|turn| turn.value == name) else { return };
     sleep(SETTLING).await;
     if let Err(error) = raft.propose(Command::LeaseRevoke { id: turn.lease }).await {
-        tracing::info!(%error, "this node's turn to restart is left to run out");
+        tracing::info!(%error, "cannot release the restart lock; it will expire");
     }
 }
+
+//~ TURN_LIMIT>LOCK_TIMEOUT MAJORITY_LIMIT>MAJORITY_TIMEOUT TRY_LIMIT>ATTEMPT_TIMEOUT TRY_EVERY>RETRY_INTERVAL take>acquire ask>try_acquire give_back>release

@@ -1,5 +1,5 @@
-//! [`Daemon`]: the admin socket, and the node behind it once there is one. `init` and `join` turn a daemon that waits
-//! into a node, in the same process.
+//! [`Daemon`] owns the admin socket and, once started, the node. `init` and `join` start the node inside a waiting
+//! daemon, without a new process.
 
 use std::{
     path::PathBuf,
@@ -47,44 +47,44 @@ use crate::{
     context::Context,
 };
 
-/// How long a new node is given to be let in and to catch up.
+/// How long a new node gets to be accepted and to catch up.
 const SETTLE_LIMIT: Duration = Duration::from_secs(60);
 
-/// How long the daemon waits for its node to stop, which takes at most ten seconds once it is begun.
+/// How long the daemon waits for its node to stop. The node needs at most ten seconds.
 const NODE_STOP: Duration = Duration::from_secs(11);
 
-/// How long the admin socket's clients are given to hear their answers.
+/// How long admin socket clients get to receive their responses at shutdown.
 const SOCKET_STOP: Duration = Duration::from_secs(1);
 
-/// How often it is looked at meanwhile.
+/// How often a new node's progress is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// With so many voters a node may have to learn until another comes: their number is kept odd, and bounded.
+/// With this many voters, a new node may stay a learner, because the number of voters is kept odd and bounded.
 const VOTERS_ENOUGH: usize = 3;
 
-/// Why a daemon could not be made a node.
+/// Why the daemon could not set up its node.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
-    /// It did not start.
+    /// The node did not start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// It started, and goes on trying.
-    #[error("the node runs, but {what} within {limit:?}; it goes on trying: see radioctl status on another node")]
+    /// The node started but has not finished joining. It keeps trying.
+    #[error("the node is running but not ready after {limit:?}: {what}. It keeps trying; see radioctl status on another node")]
     NotSettled {
-        /// What has not happened, and who is waited for.
+        /// The missing step, and the nodes being waited for.
         what: String,
-        /// The limit.
+        /// How long the daemon waited.
         limit: Duration,
     },
 }
 
-/// A daemon: cheap to clone, all clones are one.
+/// A handle to the daemon. Cheap to clone.
 #[derive(Clone)]
 pub struct Daemon {
     inner: Arc<Inner>,
 }
 
-/// Reads the configuration as it is now; may block.
+/// Reloads the configuration. May block.
 type ReadConfig = fn() -> Result<Config, String>;
 
 struct Inner {
@@ -95,12 +95,13 @@ struct Inner {
     stop: CancellationToken,
     tasks: TaskTracker,
     socket: Option<OwnSocket>,
-    /// Last: all else is gone when a successor gets it.
+    /// Declared last, so that everything else is dropped before the next daemon gets the lock.
     _folder: FolderLock,
 }
 
 impl Daemon {
-    /// Takes the data folder, for which it waits while another daemon ends, and opens the admin socket, if one is configured.
+    /// Locks the data directory, waiting for a previous daemon to exit, and opens the admin socket if one is
+    /// configured.
     ///
     /// # Errors
     /// [`StartError::FolderInUse`], [`StartError::Socket`].
@@ -134,39 +135,39 @@ impl Daemon {
             let router = router.reset_fallback().fallback(client_port::unknown);
             let limits = Limits::with_places(daemon.config().places.admin);
             let own = (Listener::Unix(listener), router, limits);
-            daemon.lasting().keep("the admin socket", own, |(listener, router, limits), stop| {
+            daemon.lasting().keep("admin socket", own, |(listener, router, limits), stop| {
                 Box::pin(http::serve(listener, router.clone(), *limits, stop))
             });
         }
         Ok(daemon)
     }
 
-    /// What a node is started with.
+    /// The configuration that the node starts with.
     pub(crate) fn config(&self) -> Config {
         self.inner.config.value()
     }
 
-    /// Lets the daemon read its configuration again before it becomes a node: it was started by its installation, before anybody
-    /// could write one.
+    /// Sets the function that reloads the configuration before the node starts. The package starts the daemon before
+    /// the operator can write any configuration.
     pub(crate) fn read_config_by(&self, read: ReadConfig) {
         self.inner.read_config.get_or_init(|| read);
     }
 
-    /// Does so, unless it is a node already.
+    /// Reloads the configuration, unless the node is already running.
     pub(crate) async fn read_config_again(&self) -> Result<(), String> {
         let Some(read) = self.inner.read_config.get().filter(|_| self.inner.context.value().is_err()) else {
             return Ok(());
         };
         let config = tokio::task::spawn_blocking(*read).await.map_err(|error| error.to_string())??;
         if config.data_dir != self.config().data_dir {
-            return Err("data-dir was changed; first: systemctl restart autoradio-node".into());
+            return Err("data-dir was changed; restart the daemon first: systemctl restart autoradio-node".into());
         }
         drop(self.inner.config.send_replace(config));
         Ok(())
     }
 
-    /// Starts the node, and waits until it has its place in the cluster unless it was found on disk.
-    /// A node that runs already is left alone: its reply says so.
+    /// Starts the node. For `init` and `join`, also waits until it is a full member. If the node is already running,
+    /// the reply reports that.
     ///
     /// # Errors
     /// [`SetupError`].
@@ -174,14 +175,14 @@ impl Daemon {
         self.start_told(start, Settings::new()).await
     }
 
-    /// The same for who asks this daemon for it, with options that say this of settings that all nodes share.
+    /// Like [`Self::start`], with cluster-wide settings from the client's options.
     async fn start_told(&self, start: Start, told: Settings) -> Result<SetupReply, SetupError> {
         let began = Instant::now();
         let mut slot = self.inner.node.lock().await;
         if let Some(node) = &*slot {
             return Ok(reply(node.context(), true, began));
         }
-        // Joining may take a minute; a daemon that is told to end must not wait for it. What was begun is on disk.
+        // Joining can take a minute, and shutdown must not wait for it. Progress so far is on disk.
         let mut config = self.config();
         config.given.extend(told);
         self.show(Err(Absent::Starting));
@@ -202,14 +203,14 @@ impl Daemon {
         Ok(reply(&context, false, began))
     }
 
-    /// Who asks this daemon is told so from now on.
+    /// Publishes the node's state to the admin services.
     fn show(&self, presence: Presence) {
         drop(self.inner.context.send_replace(presence));
     }
 
-    /// Ends the node when it was removed from its cluster; the daemon waits for `init` or `join` then.
+    /// Stops the node when it is removed from its cluster. The daemon then waits for `init` or `join`.
     fn watch_removal(&self, context: Context) {
-        self.lasting().finish("the watch over this node's removal", (self.clone(), context), |(daemon, context), _| {
+        self.lasting().finish("removal monitor", (self.clone(), context), |(daemon, context), _| {
             Box::pin(async move {
                 let stopped = context.stop.clone();
                 let waited = stopped.run_until_cancelled(removed::wait(context)).await;
@@ -220,7 +221,7 @@ impl Daemon {
         });
     }
 
-    /// The owner of what the daemon needs, whatever its node does.
+    /// The supervisor of the daemon's tasks, which outlive the node.
     pub(crate) fn lasting(&self) -> Lasting {
         Lasting::new(self.inner.tasks.clone(), self.inner.stop.clone(), Counter::default())
     }
@@ -237,11 +238,10 @@ impl Daemon {
         removed::tell(context, &kept.unwrap_or_else(|error| Err(std::io::Error::other(error))));
     }
 
-    /// Does what has several steps in a task of the daemon's own: who asked for it and hangs up, since his line is lost, must not
-    /// leave a node half made.
+    /// Runs multi-step work in its own task, so that a client that disconnects cannot leave a half-created node.
     ///
     /// # Errors
-    /// It panicked.
+    /// The work failed or panicked.
     pub(crate) async fn own<T: Send + 'static, F>(&self, work: impl FnOnce(Self) -> F) -> Result<T, SetupError>
     where
         F: Future<Output = Result<T, SetupError>> + Send + 'static,
@@ -249,7 +249,7 @@ impl Daemon {
         self.inner.tasks.spawn(work(self.clone())).await.map_err(broken)?
     }
 
-    /// Makes a new cluster of a backup's state, and starts it; the daemon must be part of none.
+    /// Creates and starts a cluster from a backup. The daemon must not be a cluster member.
     ///
     /// # Errors
     /// [`SetupError`].
@@ -270,10 +270,10 @@ impl Daemon {
         Ok(made)
     }
 
-    /// Makes a new cluster of what this node has, and starts it; what there was is kept in the folder that is told.
+    /// Creates and starts a cluster from this node's data. Also returns where the old data is kept.
     ///
     /// # Errors
-    /// [`SetupError`]; then the node runs as before.
+    /// [`SetupError`]. If the recovery fails, the node is restarted with its old data.
     pub(super) async fn recover(&self) -> Result<(Made, PathBuf), SetupError> {
         let mut slot = self.inner.node.lock().await;
         let node = slot.take().ok_or(StartError::NotInitialised)?;
@@ -307,7 +307,7 @@ impl Daemon {
         self.inner.context.subscribe()
     }
 
-    /// Waits until the node's consensus has stopped for good; why.
+    /// Waits until Raft fails permanently, and returns the reason.
     pub async fn fatal(&self) -> String {
         let mut contexts = self.watch_context();
         let mut fatal = loop {
@@ -325,30 +325,30 @@ impl Daemon {
         }
     }
 
-    /// Leaves the node's listeners and sources to the next process; the daemon has to be stopped then.
+    /// Hands listeners and sources to the next process. The caller must then stop the daemon.
     pub(crate) async fn leave_connections(&self) {
         if let Some(node) = &*self.inner.node.lock().await {
             node.leave_connections().await;
         }
     }
 
-    /// Stops the node and closes the socket. Takes at most twelve seconds, whatever is stuck.
+    /// Stops the node and closes the socket. Takes at most twelve seconds, even if a task is stuck.
     pub async fn stop(self) {
         self.inner.stop.cancel();
         self.show(Err(Absent::Ending));
         let stopped = async {
-            // Somebody may have it who starts the node at this moment, or ends it.
+            // The lock may be held by a task that is starting or stopping the node.
             let node = self.inner.node.lock().await.take();
             if let Some(node) = node {
                 node.stop().await;
             }
         };
         if timeout(NODE_STOP, stopped).await.is_err() {
-            tracing::warn!("the node did not stop in {NODE_STOP:?}; left behind");
+            tracing::warn!("the node did not stop within {NODE_STOP:?}; abandoning it");
         }
         self.inner.tasks.close();
         if timeout(SOCKET_STOP, self.inner.tasks.wait()).await.is_err() {
-            tracing::debug!("the admin socket's clients were cut off");
+            tracing::debug!("disconnected the remaining admin socket clients");
         }
         if let Some(socket) = &self.inner.socket {
             socket.remove();
@@ -356,13 +356,13 @@ impl Daemon {
     }
 }
 
-/// A task that panicked.
+/// The error for a task that panicked.
 fn broken(error: tokio::task::JoinError) -> StartError {
-    StartError::Part { part: "making the cluster", reason: error.to_string() }
+    StartError::Part { part: "the new cluster", reason: error.to_string() }
 }
 
-/// Waits until the node is what it is to be: a voter that has caught up, or a learner where there are voters enough; and,
-/// where it founds a cluster, until the cluster has its settings.
+/// Waits until the node has caught up as a voter, or as a learner if there are enough voters. A founder also waits for
+/// the cluster's settings to be written.
 async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
     let deadline = Instant::now() + SETTLE_LIMIT;
     let mut told = String::new();
@@ -387,20 +387,20 @@ async fn settled(context: &Context, founds: bool) -> Result<(), SetupError> {
     }
 }
 
-/// What has not happened yet; empty when all has.
+/// Describes the next missing step of joining, or returns an empty string.
 fn missing(status: &RaftStatus, context: &Context) -> String {
     let me = status.node_id;
     let members = context.raft.catalog().members;
     let by_wish = members.get(&me).is_some_and(|member| member.learner);
     let enough = by_wish || status.voters.len() >= VOTERS_ENOUGH;
     let what = if status.leader.is_none() {
-        "the leader has not been heard of"
+        "no leader is known"
     } else if !members.contains_key(&me) {
         "the log has not caught up"
     } else if status.voters.contains(&me) || (enough && status.learners.contains(&me)) {
         return String::new();
     } else {
-        "it has not been made a voter"
+        "this node has not been promoted to voter"
     };
     match membership::silent_voters(&context.raft) {
         None => what.into(),
@@ -408,7 +408,7 @@ fn missing(status: &RaftStatus, context: &Context) -> String {
     }
 }
 
-/// How far a node is that joins or catches up.
+/// The progress of a node that is joining or catching up.
 fn catch_up(presence: &Presence) -> Option<CatchUp> {
     let context = match presence {
         Ok(context) => context,
@@ -445,7 +445,7 @@ struct SetupService {
 }
 
 impl SetupService {
-    /// In a task of its own: a client that hangs up must not leave a node half made.
+    /// Runs in its own task, so that a client that disconnects cannot leave a half-created node.
     async fn set_up(&self, start: Start, told: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
         let checked = |SettingValue { name, value }| {
             let setting = Setting::named(&name)?;
@@ -459,7 +459,7 @@ impl SetupService {
             Ok(Ok(reply)) => Ok(Response::new(reply)),
             Ok(Err(error @ SetupError::NotSettled { .. })) => Err(Status::deadline_exceeded(error.to_string())),
             Ok(Err(error)) => Err(Status::failed_precondition(error.to_string())),
-            Err(error) => Err(Status::internal(format!("the set-up broke off: {error}"))),
+            Err(error) => Err(Status::internal(format!("setup failed: {error}"))),
         }
     }
 }
@@ -485,7 +485,7 @@ impl Setup for SetupService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<SetupReply>, Status> {
         let JoinRequest { host, token, settings } = request.into_inner();
         if host.trim().is_empty() {
-            return Err(Status::invalid_argument("name a host that is a member: autoradio-node join HOST"));
+            return Err(Status::invalid_argument("give the host of a cluster member: autoradio-node join HOST"));
         }
         let host = host.trim().to_owned();
         if token.is_empty() {
@@ -496,3 +496,5 @@ impl Setup for SetupService {
         self.set_up(Start::JoinByToken(host, token), settings).await
     }
 }
+
+//~ SETTLE_LIMIT>SETTLE_TIMEOUT LOOK_EVERY>POLL_INTERVAL read_config_by>set_config_loader read_config_again>reload_config start_told>start_with_settings told#0>overrides told#2>logged told#5>values told#6>overrides show>publish lasting>supervisor dismiss>stop_removed_node own#4>run_detached leave_connections>hand_over_connections broken>panicked by_wish>requested_learner heard>report

@@ -1,5 +1,5 @@
-//! The admin socket: made for the owner and the group `autoradio-admin`, taken over only from a daemon that is gone, and removed only
-//! by who made it.
+//! The admin socket. Only its owner and the group `autoradio-admin` can use it. A daemon replaces only a stale socket,
+//! and at shutdown removes only its own.
 
 use std::{
     os::unix::fs::{MetadataExt, PermissionsExt, chown},
@@ -14,24 +14,23 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::StartError;
 
-/// Who may write to it administers the cluster: the owner, and where it is there the group.
+/// Members of this group may administer the cluster, if the group exists.
 const GROUP: &str = "autoradio-admin";
 /// The owner and the group.
 const MODE: u32 = 0o660;
 /// The owner alone.
 const MODE_ALONE: u32 = 0o600;
 
-/// A daemon that was killed a moment ago still answers until the kernel has let go of what it had.
+/// How long to wait for a stale socket. A killed daemon's socket accepts connections until the kernel has closed it.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How often it is looked at meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 fn wrong(path: &Path, reason: impl Into<String>) -> StartError {
     StartError::Socket { path: path.into(), reason: reason.into() }
 }
 
-/// A socket that this daemon made, by what tells it from one that another has made in its place.
+/// A socket created by this daemon. The inode distinguishes it from a replacement created by another daemon.
 #[derive(Debug)]
 pub(super) struct OwnSocket {
     path: PathBuf,
@@ -44,7 +43,7 @@ impl OwnSocket {
         Self { path: path.into(), file: file(path) }
     }
 
-    /// Removes it, unless another daemon has its own there by now.
+    /// Removes the socket, unless another daemon has replaced it.
     pub(super) fn remove(&self) {
         if self.file.is_some() && file(&self.path) == self.file {
             remove(&self.path);
@@ -57,7 +56,7 @@ fn file(path: &Path) -> Option<(u64, u64)> {
     Some((file.dev(), file.ino()))
 }
 
-/// Binds the socket; its folder is made if missing.
+/// Binds the socket, creating its directory if needed.
 pub(super) async fn bind(path: &Path) -> Result<(UnixListener, OwnSocket), StartError> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).map_err(|error| wrong(path, error.to_string()))?;
@@ -65,7 +64,7 @@ pub(super) async fn bind(path: &Path) -> Result<(UnixListener, OwnSocket), Start
     let deadline = Instant::now() + PATIENCE;
     while UnixStream::connect(path).await.is_ok() {
         if Instant::now() >= deadline {
-            return Err(wrong(path, "another autoradio-node answers there"));
+            return Err(wrong(path, "another autoradio-node is listening there"));
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -76,13 +75,13 @@ pub(super) async fn bind(path: &Path) -> Result<(UnixListener, OwnSocket), Start
     Ok((listener, own))
 }
 
-/// Lets the owner in, and the group where there is one. For the owner alone first: whoever had the group before it was
-/// changed must not slip in.
+/// Grants access to the owner and to `group`. The mode is owner-only during the change, so the previous group never
+/// gains access.
 fn admit(path: &Path, group: Option<u32>) -> Result<(), StartError> {
     let set = |mode| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode));
     set(MODE_ALONE).map_err(|error| wrong(path, error.to_string()))?;
     let alone = |why: &str| {
-        tracing::info!(path = %path.display(), "the admin socket is its owner's alone: {why}");
+        tracing::info!(path = %path.display(), "only the owner can use the admin socket: {why}");
     };
     let Some(group) = group else {
         alone("there is no group autoradio-admin");
@@ -91,19 +90,19 @@ fn admit(path: &Path, group: Option<u32>) -> Result<(), StartError> {
     match chown(path, None, Some(group)) {
         Ok(()) => set(MODE).map_err(|error| wrong(path, error.to_string())),
         Err(error) => {
-            alone(&format!("it could not be given to the group autoradio-admin ({error})"));
+            alone(&format!("cannot change its group to autoradio-admin ({error})"));
             Ok(())
         }
     }
 }
 
-/// The group's number.
+/// The id of the admin group.
 fn group_id() -> Option<u32> {
     let list = input::read_file("/etc/group", input::SYSTEM_FILE_BYTES_MAX).ok()?;
     id_of(&String::from_utf8_lossy(&list), GROUP)
 }
 
-/// A group's number by its name, in `group(5)`'s format.
+/// Finds a group id by name in text of the `group(5)` format.
 fn id_of(list: &str, name: &str) -> Option<u32> {
     list.lines().find_map(|line| {
         let mut fields = line.split(':');
@@ -111,7 +110,7 @@ fn id_of(list: &str, name: &str) -> Option<u32> {
     })
 }
 
-/// Removes the socket of a daemon that is gone.
+/// Removes a stale socket.
 fn remove(path: &Path) {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -121,10 +120,10 @@ fn remove(path: &Path) {
     }
 }
 
-/// A channel to the daemon that answers on `path`; `None` where none does.
+/// Connects to the daemon listening on `path`. Returns `None` if there is none.
 ///
 /// # Errors
-/// There is a socket, but it may not be used.
+/// Permission to use the socket is denied.
 pub(crate) async fn connect(path: &Path) -> Result<Option<Channel>, StartError> {
     match UnixStream::connect(path).await {
         Ok(_) => {}
@@ -138,7 +137,7 @@ pub(crate) async fn connect(path: &Path) -> Result<Option<Channel>, StartError> 
         let path = path.clone();
         async move { UnixStream::connect(path).await.map(TokioIo::new) }
     });
-    // The host is not used: the connector knows where to go.
+    // The connector ignores the host name.
     Ok(Some(Endpoint::from_static("http://admin.sock").connect_with_connector_lazy(connector)))
 }
 
@@ -153,14 +152,14 @@ mod tests {
         assert_eq!(id_of(list, "nobody"), None);
     }
 
-    /// A daemon that ended removed the socket of its successor, and radioctl said that none ran.
+    /// Regression: an exiting daemon removed its successor's socket, so radioctl found no daemon.
     #[tokio::test]
     async fn only_who_made_a_socket_removes_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("admin.sock");
         let (listener, first) = bind(&path).await.unwrap();
         drop(listener);
-        // Kept, since a new file may have the number of one that is gone.
+        // Keep the old file, so that the new one cannot reuse its inode number.
         let _kept = std::fs::rename(&path, dir.path().join("old"));
         let (_listener, second) = bind(&path).await.unwrap();
         first.remove();
@@ -180,9 +179,11 @@ mod tests {
         assert_eq!(mode() & 0o007, 0);
         admit(&path, None).unwrap();
         assert_eq!(mode(), MODE_ALONE);
-        // One's own group can always be given.
+        // A process can always assign its own group.
         let own = std::fs::metadata(dir.path()).unwrap().gid();
         admit(&path, Some(own)).unwrap();
         assert_eq!((mode(), std::fs::metadata(&path).unwrap().gid()), (MODE, own));
     }
 }
+
+//~ PATIENCE>STALE_TIMEOUT LOOK_EVERY>POLL_INTERVAL MODE_ALONE>MODE_OWNER_ONLY wrong>socket_error admit>set_access alone>log_owner_only only_who_made_a_socket_removes_it>daemon_removes_only_its_own_socket the_socket_is_the_owners_and_the_groups_and_nobody_elses>only_owner_and_group_can_use_the_socket

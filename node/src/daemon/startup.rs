@@ -1,4 +1,4 @@
-//! The parts of a node, started in order. They meet in the [`Context`] only.
+//! Starts the node's subsystems in order. They share state only through the [`Context`].
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use super::StartError;
 use crate::{context::Context, status};
 
-/// Starts all parts, the front on these; each stops with `context.stop`.
+/// Starts all subsystems, with the HTTP server on the given listeners. Each stops with `context.stop`.
 pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Saved) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };
     let (config, http) = (&context.config, &context.http);
@@ -29,14 +29,14 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
     };
     autoradio_https::start(&context.https, &context.lasting);
     autoradio_dns::start(dns, &context.lasting);
-    context.lasting.finish("the keeper of each night's snapshot", context.etcd.clone(), |etcd, _| {
+    context.lasting.finish("nightly snapshots", context.etcd.clone(), |etcd, _| {
         backup::keep_nightly(etcd.clone())
     });
     let icecast_context = icecast_context(context);
     let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(crate::admin::panels(context.clone()));
     let addresses = autoradio_http::start(http, front, pages, saved, icecast.as_ref().and_then(Icecast::inlets));
-    tracing::info!(?addresses, "taking sources and listeners");
+    tracing::info!(?addresses, "accepting sources and listeners");
     autoradio_events::start(&autoradio_events::Context {
         raft: context.raft.clone(),
         view: context.view.clone(),
@@ -65,12 +65,14 @@ fn icecast_context(context: &Context) -> autoradio_icecast::Context {
     }
 }
 
-/// What this node says of itself now.
+/// This node's current load report.
 pub(super) fn load(context: &Context) -> Load {
     status::load::gather(context, context.http.on_air.loads())
 }
 
-/// Who answers other nodes' calls about mount logs.
+/// The service that handles other nodes' replication calls.
 pub(super) fn fabric_service(context: &Context) -> Arc<dyn FabricService> {
     Arc::new(autoradio_http::PeerService::new(context.http.clone()))
 }
+
+//~ front>listeners fabric_service>replication_service

@@ -1,5 +1,5 @@
-//! A founder whose list names nodes of another cluster waits for a majority for ever (etcd does, too, and logs “request
-//! cluster ID mismatch”): it says so, and what to do.
+//! Detects that `--initial-cluster` lists nodes of another cluster, and logs how to fix it. Such a founder waits for a
+//! majority forever. etcd does too, and logs "request cluster ID mismatch".
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use tokio::time::{sleep, timeout};
 use super::Founding;
 use crate::context::Context;
 
-/// How often the others are asked while the cluster has not begun.
+/// How often the listed members are probed until the cluster is initialized.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// How long one is given to answer.
+/// Timeout for one probe.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
-/// Looks for nodes of another cluster until this node's own has begun.
+/// Probes for nodes of another cluster until this node's cluster is initialized.
 pub(super) async fn watch(context: Context, birth: Founding) {
     let others: Vec<_> = birth.members.iter().filter(|member| member.id != birth.identity.node_id).collect();
     if !birth.founder || others.is_empty() {
@@ -40,8 +40,8 @@ pub(super) async fn watch(context: Context, birth: Founding) {
             {
                 let (own, data_dir) = (hex_id(birth.identity.cluster_id), context.config.data_dir.display());
                 tracing::error!(
-                    "{} at {} is of another cluster ({}); this node founded cluster {own} of its own by \
-                     --initial-cluster, which has not begun. To join the other: stop this node, empty {data_dir}, add it \
+                    "{} at {} belongs to another cluster ({}); this node created its own cluster {own} from \
+                    --initial-cluster, which has no majority. To join the other: stop this node, empty {data_dir}, add it \
                      there with etcdctl member add, and start it with ETCD_INITIAL_CLUSTER_STATE=existing",
                     other.name,
                     other.peer_url,
@@ -51,3 +51,5 @@ pub(super) async fn watch(context: Context, birth: Founding) {
         }
     }
 }
+
+//~ EVERY>PROBE_INTERVAL ANSWER_LIMIT>PROBE_TIMEOUT birth>record

@@ -1,4 +1,4 @@
-//! The loop that the binary carries, cut into the pieces that an encoder sends.
+//! The audio loop embedded in the binary, split into the chunks that an encoder sends.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ const OPUS: &[u8] = include_bytes!("assets/loop.opus");
 
 /// Bytes of each MP3 frame: 64 kbit/s at 48 kHz divides evenly.
 pub(super) const MP3_FRAME: usize = 192;
-/// Bytes of a page's head before its lacing values.
+/// Size of an Ogg page header before its lacing values.
 const PAGE_HEAD: usize = 27;
 
-/// In what form the loop is sent.
+/// The audio format of the loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// MPEG audio layer III.
@@ -34,21 +34,21 @@ impl Form {
     }
 }
 
-/// The loop in one form.
+/// The loop in one format.
 #[derive(Clone, Debug)]
 pub struct Sound {
-    /// The form.
+    /// The audio format.
     pub form: Form,
-    /// What a stream starts with.
+    /// The header pages that start an Ogg stream.
     headers: Vec<Bytes>,
     /// Whole frames, or whole pages.
     pieces: Vec<Bytes>,
-    /// How long each piece plays.
+    /// Duration of each chunk.
     piece_time: Duration,
 }
 
 impl Sound {
-    /// The loop in a form.
+    /// Loads the loop in the given format.
     #[must_use]
     pub fn new(form: Form) -> Self {
         let (headers, pieces, piece_time) = match form {
@@ -69,25 +69,25 @@ impl Sound {
         Self { form, headers, pieces, piece_time }
     }
 
-    /// How many pieces a round has.
+    /// The number of chunks in the loop.
     #[must_use]
     pub fn len(&self) -> usize {
         self.pieces.len()
     }
 
-    /// Whether there is nothing in it: never, but clippy asks.
+    /// Whether the loop has no chunks. Always false.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.pieces.is_empty()
     }
 
-    /// How long each piece plays.
+    /// Duration of each chunk.
     #[must_use]
     pub fn piece_time(&self) -> Duration {
         self.piece_time
     }
 
-    /// What of a piece is the same whoever carried it: a frame, or a page's body.
+    /// The bytes that identify a chunk and that no server rewrites: an MP3 frame, or the body of an Ogg page.
     #[must_use]
     pub fn key(&self, index: usize) -> Bytes {
         let piece = self.pieces.get(index).cloned().unwrap_or_default();
@@ -97,14 +97,14 @@ impl Sound {
         }
     }
 
-    /// What a stream starts with, under a serial number.
+    /// The stream's header pages, with the given Ogg serial number.
     #[must_use]
     pub fn headers(&self, serial: u32) -> Vec<Bytes> {
         let place = |(sequence, page): (u32, &Bytes)| numbered(page, serial, sequence, 0);
         (0..).zip(&self.headers).map(place).collect()
     }
 
-    /// The piece at `index` of the loop as the `sent`th of its stream.
+    /// The chunk at `index`, numbered for a stream that has already sent `sent` chunks.
     #[must_use]
     pub fn piece(&self, index: usize, sent: u64, serial: u32) -> Bytes {
         let piece = self.pieces.get(index % self.len().max(1)).cloned().unwrap_or_default();
@@ -126,7 +126,7 @@ fn page_body(page: &[u8]) -> usize {
     PAGE_HEAD + usize::from(page.get(26).copied().unwrap_or_default())
 }
 
-/// The length of the page at the beginning of `bytes`, where there is a whole one.
+/// The length of the page at the start of `bytes`, if it is complete.
 pub(super) fn page_length(bytes: &[u8]) -> Option<usize> {
     if !bytes.starts_with(b"OggS") {
         return None;
@@ -141,7 +141,7 @@ pub(super) fn body(page: &Bytes) -> Bytes {
     page.slice(page_body(page).min(page.len())..)
 }
 
-/// The page with other numbers, and without the flag of a stream's end.
+/// Copies a page with a new serial, sequence and granule position, and clears its end-of-stream flag.
 fn numbered(page: &[u8], serial: u32, sequence: u32, granule: u64) -> Bytes {
     let mut page = page.to_vec();
     let mut set = |at: usize, bytes: &[u8]| {
@@ -187,7 +187,7 @@ mod tests {
             let keys: BTreeSet<Bytes> = (0..count).map(|index| sound.key(index)).collect();
             assert_eq!(keys.len(), count);
         }
-        assert!(MP3.len() + OPUS.len() <= 150_000, "the binary carries it");
+        assert!(MP3.len() + OPUS.len() <= 150_000, "the loop is embedded in the binary");
     }
 
     #[test]
@@ -211,3 +211,5 @@ mod tests {
         assert_eq!(body(&sound.piece(7, 67, 9)), sound.key(7));
     }
 }
+
+//~ Form>AudioFormat Sound>AudioLoop pieces>chunks piece>chunk piece_time>chunk_duration numbered>renumber each_piece_is_told_from_each_other_and_a_round_is_twelve_seconds>chunks_are_unique_and_last_twelve_seconds numbering_a_page_as_it_was_gives_it_as_it_was>renumbering_with_the_same_values_changes_nothing

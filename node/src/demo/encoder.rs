@@ -20,34 +20,35 @@ use tokio::{
 
 use super::audio_loop::Sound;
 
-/// How long connecting, an answer, or a write may take.
+/// Timeout for connecting, reading the response, or one write.
 const IO_LIMIT: Duration = Duration::from_secs(2);
-/// The wait before the next node is tried; encoders take a second or more, this shows the cluster's own time.
+/// Delay before trying the next node. Real encoders wait a second or more. A short delay shows the cluster's own
+/// failover time.
 const RECONNECT: Duration = Duration::from_millis(200);
-/// How much is sent at once: less than a listener notices.
+/// Audio sent per write, short enough that listeners do not notice.
 const BATCH: Duration = Duration::from_millis(100);
 
-/// What an encoder needs to know.
+/// A source client that sends the loop to one mount.
 #[derive(Clone, Debug)]
 pub struct Encoder {
-    /// What it sends.
+    /// The audio to send.
     pub sound: Sound,
     /// The mount.
     pub mount: String,
     /// The source's name and password.
     pub login: (String, String),
-    /// The nodes' fronts, the best first: all are tried until one takes it.
+    /// The nodes' HTTP addresses, in order of preference. Each is tried until one accepts the source.
     pub nodes: Vec<SocketAddr>,
-    /// What it did.
+    /// Counters that the encoder updates.
     pub progress: Arc<Progress>,
 }
 
-/// What an encoder did so far.
+/// An encoder's counters.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// Bytes of audio given to a node's connection.
+    /// Audio bytes written to a connection.
     pub sent_bytes: AtomicU64,
-    /// Connections that a node took.
+    /// Connections that a node accepted.
     pub connections: AtomicU64,
 }
 
@@ -56,7 +57,7 @@ impl Encoder {
     pub async fn run(self) {
         let mut index = 0;
         let mut turn = Turn::new(self.nodes.clone());
-        // An Ogg stream's serial differs with each connection, as real encoders do it.
+        // Like a real encoder, use a new Ogg serial for each connection.
         for serial in 0x00a0_d100_u32.. {
             let Some(node) = turn.next() else { return };
             let before = self.progress.connections.load(Ordering::Relaxed);
@@ -70,7 +71,7 @@ impl Encoder {
         }
     }
 
-    /// One connection; `index` is the loop's next piece that no connection took yet.
+    /// Sends over one connection. `index` is the next chunk that has not been sent yet.
     async fn send(&self, node: SocketAddr, serial: u32, index: &mut usize) -> std::io::Result<()> {
         let mut stream = limit(TcpStream::connect(node)).await?;
         limit(stream.write_all(self.head(node).as_bytes())).await?;
@@ -102,7 +103,7 @@ impl Encoder {
             *index = (*index + usize::try_from(pieces).unwrap_or_default()) % self.sound.len().max(1);
             let size = u64::try_from(batch.len()).unwrap_or_default();
             self.progress.sent_bytes.fetch_add(size, Ordering::Relaxed);
-            // By the stream's own time, so that it never drifts; a node that hangs is left by the write's limit.
+            // Pace by stream time, so that there is no drift. The write timeout detects a hung node.
             let due = began
                 + Duration::from_micros(sent * u64::try_from(self.sound.piece_time().as_micros()).unwrap_or_default());
             let mut byte = [0; 1];
@@ -128,7 +129,7 @@ impl Encoder {
     }
 }
 
-/// Which node is tried next: the best first, all of them before one again, and last the one whose connection broke.
+/// Chooses the next node to try: each node once in order of preference, with the node that just failed last.
 #[derive(Debug)]
 pub(super) struct Turn {
     nodes: Vec<SocketAddr>,
@@ -140,7 +141,7 @@ impl Turn {
         Self { nodes, left: VecDeque::new() }
     }
 
-    /// The next one; `None` where there are none at all.
+    /// The next node, or `None` if the list is empty.
     pub(super) fn next(&mut self) -> Option<SocketAddr> {
         if self.left.is_empty() {
             self.left.extend(&self.nodes);
@@ -148,12 +149,12 @@ impl Turn {
         self.left.pop_front()
     }
 
-    /// This node is tried once more.
+    /// Makes `node` the next one to try.
     pub(super) fn again(&mut self, node: SocketAddr) {
         self.left.push_front(node);
     }
 
-    /// A connection to this node was taken, and is over.
+    /// Records that an established connection to `node` has ended.
     pub(super) fn served(&mut self, node: SocketAddr) {
         self.left = self.nodes.iter().copied().filter(|other| *other != node).chain([node]).collect();
     }
@@ -167,7 +168,7 @@ async fn limit<T>(io: impl Future<Output = std::io::Result<T>>) -> std::io::Resu
 mod tests {
     use super::*;
 
-    /// Once two of three nodes had died in turn, the third was never tried, and the stream stayed silent.
+    /// Regression: after two of three nodes died in turn, the third was never tried and the stream stayed silent.
     #[test]
     fn every_node_is_tried_the_best_first() {
         let [a, b, c] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
@@ -181,3 +182,5 @@ mod tests {
         assert_eq!(Turn::new(Vec::new()).next(), None);
     }
 }
+
+//~ IO_LIMIT>IO_TIMEOUT Turn>NodeRotation turn>rotation again>retry served>disconnected pieces>chunks limit>with_timeout answer>response

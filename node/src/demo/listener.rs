@@ -19,14 +19,14 @@ use super::{
     tally::{Counts, Tally},
 };
 
-/// How long a connection and its answer may take; a mount may have to come on air first.
+/// Timeout for connecting and for the response. The mount may have to go on air first.
 const IO_LIMIT: Duration = Duration::from_secs(10);
-/// The wait before it connects again.
+/// Delay before reconnecting.
 const RECONNECT: Duration = Duration::from_millis(500);
-/// The longest head of an answer.
+/// Maximum size of a response head.
 const MAX_HEAD: usize = 16 * 1024;
 
-/// What a listener heard, shared with the table that shows it. Cheap to clone.
+/// A listener's statistics, shared with the table that displays them. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Ears(Arc<Mutex<Heard>>);
 
@@ -34,25 +34,25 @@ pub struct Ears(Arc<Mutex<Heard>>);
 struct Heard {
     tally: Tally,
     connections: u64,
-    /// Where it is heard now.
+    /// The node that the listener is connected to.
     node: Option<SocketAddr>,
 }
 
 impl Ears {
-    /// A listener that has heard nothing.
+    /// Statistics of a listener that has not connected yet.
     #[must_use]
     pub fn new(tally: Tally) -> Self {
         Self(Arc::new(Mutex::new(Heard { tally, connections: 0, node: None })))
     }
 
-    /// What was heard, lost and repeated, and how many connections that took.
+    /// The audio received, lost and repeated, and the number of connections.
     #[must_use]
     pub fn counts(&self) -> (Counts, u64) {
         let heard = self.lock();
         (heard.tally.counts(), heard.connections)
     }
 
-    /// The node that is listened at.
+    /// The node that the listener is connected to.
     #[must_use]
     pub fn node(&self) -> Option<SocketAddr> {
         self.lock().node
@@ -70,18 +70,19 @@ impl Ears {
     }
 
     fn lock(&self) -> MutexGuard<'_, Heard> {
-        self.0.lock().expect("nothing panics while it holds the tally")
+        self.0.lock().expect("the lock is not poisoned")
     }
 }
 
-/// Listens until the task is dropped, at the first of these nodes that has it; when that one dies, at another, as a player does
-/// with a playlist.
+/// Listens on the first node that serves the mount, until the task is dropped. If that node dies, tries the next, as a
+/// player does with a playlist.
 pub async fn listen(nodes: Vec<SocketAddr>, mount: String, ears: Ears) {
     let mut turn = Turn::new(nodes);
     while let Some(node) = turn.next() {
         if let Err(error) = listen_once(node, &mount, &ears).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
-            // The encoder has not begun yet. The next node is the one that it will send to, and that will be killed.
+            // The encoder has not started yet. Stay here, because the next node becomes the origin, which the demo
+            // kills.
             if error.kind() == ErrorKind::NotFound && ears.counts().1 == 0 {
                 turn.again(node);
             }
@@ -96,7 +97,7 @@ pub async fn listen(nodes: Vec<SocketAddr>, mount: String, ears: Ears) {
 async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Result<()> {
     let timed_out = |_| std::io::Error::from(std::io::ErrorKind::TimedOut);
     let mut stream = timeout(IO_LIMIT, TcpStream::connect(node)).await.map_err(timed_out)??;
-    // `/_stream`: never redirected, so that it stays at this node.
+    // `/_stream` is never redirected, so the listener stays on this node.
     let head = format!("GET /_stream{mount} HTTP/1.0\r\nHost: {node}\r\nUser-Agent: autoradio-demo\r\n\r\n");
     timeout(IO_LIMIT, stream.write_all(head.as_bytes())).await.map_err(timed_out)??;
     let mut head = Vec::new();
@@ -108,7 +109,7 @@ async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Res
             break head.split_off(end + 4);
         }
         if length == 0 || head.len() > MAX_HEAD {
-            return Err(std::io::Error::other("no answer"));
+            return Err(std::io::Error::other("no response"));
         }
     };
     let first = String::from_utf8_lossy(&head);
@@ -122,10 +123,12 @@ async fn listen_once(node: SocketAddr, mount: &str, ears: &Ears) -> std::io::Res
     ears.hear(&audio);
     let mut chunk = vec![0; 16 * 1024];
     loop {
-        // Silence is no end: the node holds its listeners while a source is away.
+        // No timeout: the node keeps listeners connected while the mount has no source.
         match stream.read(&mut chunk).await? {
             0 => return Ok(()),
             length => ears.hear(chunk.get(..length).unwrap_or_default()),
         }
     }
 }
+
+//~ IO_LIMIT>IO_TIMEOUT Ears>ListenerStats ears>stats Heard>State heard>state hear>receive turn>rotation

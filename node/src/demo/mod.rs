@@ -1,4 +1,4 @@
-//! What `autoradio-node demo` plays and measures.
+//! `autoradio-node demo`: three nodes in one process, with encoders and listeners that measure a failover.
 
 pub mod audio_loop;
 pub mod encoder;
@@ -10,36 +10,36 @@ pub mod tally;
 
 pub use show::run;
 
-/// Why the demo cannot go on.
+/// Why the demo failed.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
-    /// A node's threads.
+    /// A node's runtime could not be created.
     #[error("a node's threads cannot be started: {0}")]
     Runtime(std::io::Error),
-    /// A node.
+    /// A node did not start.
     #[error("{node} cannot be started: {reason}")]
     Start {
-        /// Its name.
+        /// The node's name.
         node: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// A port.
-    #[error("the demo needs the ports 8700 to 8722 of 127.0.0.1, and cannot have {addr}: {reason}")]
+    /// A port is unavailable.
+    #[error("the demo needs the ports 8700 to 8722 of 127.0.0.1, but cannot bind {addr}: {reason}")]
     Port {
-        /// The first that it cannot have.
+        /// The first unavailable address.
         addr: std::net::SocketAddr,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The folder of the nodes' data.
-    #[error("no temporary folder can be made: {0}")]
+    /// The nodes' data directory could not be created.
+    #[error("cannot create a temporary directory: {0}")]
     Folder(std::io::Error),
-    /// The terminal.
+    /// The terminal could not be set up or written to.
     #[error("the terminal cannot be used: {0}")]
     Terminal(std::io::Error),
-    /// What was asked of a node.
-    #[error("the cluster did not do what the demo asked: {0}")]
+    /// An admin request failed.
+    #[error("a request to the demo cluster failed: {0}")]
     Admin(String),
 }
 

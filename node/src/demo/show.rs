@@ -1,4 +1,4 @@
-//! The demo: three nodes, two mounts, somebody who listens, and keys to break things.
+//! The demo's main loop: three nodes, two mounts with a listener each, and keys to kill and restart nodes.
 
 use std::{
     io::{IsTerminal, Write},
@@ -27,28 +27,28 @@ use super::{
 };
 use crate::daemon::Start;
 
-/// How often the table is drawn, and the origin looked at.
+/// How often the table is redrawn and the origin is checked.
 const TICK: Duration = Duration::from_millis(100);
-/// Where there is no terminal, a line each.
+/// Interval between status lines when there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(2);
-/// The node that is listened at while it lives; the encoders use the others while one of them takes them, so that a killed
-/// origin is not the listener's own.
+/// The listeners' preferred node. Encoders prefer the other nodes, so killing the origin does not disconnect a
+/// listener.
 const LISTENERS_NODE: usize = NODES - 1;
-/// How long the cluster is given to do what a key asked for: without a majority it does not.
+/// Timeout for a change requested by a key press. Without a majority the change never completes.
 const ASKED_LIMIT: Duration = Duration::from_secs(2);
-/// Kills that are shown.
+/// The number of kills shown in the table.
 const MAX_KILLS: usize = 8;
 
-/// The mounts, with their forms.
+/// The demo's mounts and their formats.
 const MOUNTS: [(&str, Form); 2] = [("/demo.mp3", Form::Mp3), ("/demo.opus", Form::Opus)];
 
-/// Runs the demo until `q`, or for `seconds`. Without a terminal it kills the origin after a third of the time, starts
-/// it again after two, and says lines.
+/// Runs the demo until `q` is pressed or `seconds` have passed. Without a terminal it prints status lines, kills the
+/// origin after a third of the time, and restarts it after two thirds.
 ///
 /// # Errors
 /// [`DemoError`].
 pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
-    // Where it grants less there is enough for those who try it out.
+    // A lower limit is still enough for a demo.
     open_files::raise(NODES as u64 * Places::files_wanted(DEFAULT_MAX_CLIENTS));
     let dir = tempfile::tempdir().map_err(DemoError::Folder)?;
     check_ports().await?;
@@ -62,14 +62,14 @@ pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
 
 struct Show {
     seats: Vec<Seat>,
-    /// Encoders and listeners; they end with it.
+    /// The encoder and listener tasks. Dropping the set aborts them.
     tasks: JoinSet<()>,
     ears: Vec<(MountName, Ears)>,
     kills: Vec<(Kill, Instant)>,
-    /// Of all kills, also those that are shown no more.
+    /// Total number of kills, including those no longer shown.
     deaths: u32,
     drained: Option<usize>,
-    /// What could not be done of what was asked for last.
+    /// The error of the last key command, if it failed.
     note: Option<String>,
 }
 
@@ -158,18 +158,18 @@ impl Show {
                 Some('q') => break,
                 _ => continue,
             };
-            // The show goes on: with two nodes dead the third takes no changes, which is worth seeing.
+            // Keep running after an error. It is worth showing that the last of three nodes rejects changes.
             self.note = done.err().map(|error| error.to_string());
         }
         Ok(())
     }
 
-    /// A node that runs, the one that is listened at first.
+    /// Any running node, preferably the listeners' node.
     fn witness(&self) -> Option<&Seat> {
         self.seats.iter().rev().find(|seat| seat.context().is_some())
     }
 
-    /// The seat that holds a mount's source lease, by what a node that runs sees.
+    /// The index of the mount's origin node, as seen by a running node.
     fn origin(&self, mount: &MountName) -> Option<usize> {
         let view = self.witness()?.context()?.view.now();
         let claim = view.catalog.origins.get(mount)?;
@@ -190,7 +190,7 @@ impl Show {
         }
     }
 
-    /// A mount has an origin when the lease's holder runs.
+    /// Ends the open gaps once the mount's origin is a running node.
     fn measure_gaps(&mut self) {
         let holder = self.ears.first().and_then(|(mount, _)| self.origin(mount));
         let lives = holder.and_then(|index| self.seats.get(index)).is_some_and(|seat| seat.context().is_some());
@@ -227,10 +227,10 @@ impl Show {
                 None => "dead (r starts it again)".to_owned(),
                 Some(context) => {
                     let view = context.view.now();
-                    let role = if view.leader == Some(view.me) { "leader" } else { "runs" };
+                    let role = if view.leader == Some(view.me) { "leader" } else { "running" };
                     let drained = if self.drained == Some(index) { ", drained" } else { "" };
                     let heard_here = self.ears.iter().any(|(_, ears)| ears.node() == Some(front(index)));
-                    let heard = if heard_here { ", listened at" } else { "" };
+                    let heard = if heard_here { ", has the listener" } else { "" };
                     format!("http://{}  {role}{drained}{heard}", front(index))
                 }
             };
@@ -253,7 +253,7 @@ impl Show {
     }
 }
 
-/// The terminal in raw mode, and as it was when this is dropped.
+/// Puts the terminal in raw mode, and restores it on drop.
 struct Screen;
 
 impl Screen {
@@ -267,7 +267,7 @@ impl Screen {
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        // Nothing more can be done where the terminal is gone.
+        // If the terminal is gone, there is nothing to restore.
         let _ = execute!(std::io::stdout(), terminal::LeaveAlternateScreen, cursor::Show);
         let _ = terminal::disable_raw_mode();
     }
@@ -277,14 +277,14 @@ fn draw(lines: &[String]) -> std::io::Result<()> {
     let mut out = std::io::stdout();
     queue!(out, cursor::MoveTo(0, 0), terminal::Clear(terminal::ClearType::FromCursorDown))?;
     let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", front(LISTENERS_NODE));
-    let keys = "k kills the origin, r starts it again, d drains it, q ends";
+    let keys = "k kills the origin, r starts it again, d drains it, q quits";
     for line in [play.as_str(), keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
         write!(out, "{}\r\n", sanitize::line(line))?;
     }
     out.flush()
 }
 
-/// Keys, from a thread that ends with the process or when nobody takes them.
+/// Reads key presses on a thread, which exits when the receiver is dropped.
 fn read_keys() -> mpsc::Receiver<char> {
     let (sender, receiver) = mpsc::channel(16);
     std::thread::spawn(move || {
@@ -292,7 +292,7 @@ fn read_keys() -> mpsc::Receiver<char> {
             match event::poll(TICK) {
                 Ok(true) => {}
                 Ok(false) => continue,
-                // There is no terminal to read from; who looks on sees it all the same.
+                // There is no terminal to read from. The demo still displays its table.
                 Err(_) => {
                     std::thread::sleep(TICK);
                     continue;
@@ -308,3 +308,5 @@ fn read_keys() -> mpsc::Receiver<char> {
     });
     receiver
 }
+
+//~ ASKED_LIMIT>COMMAND_TIMEOUT Show>Demo show>demo seats>members seat>member ears>listeners said>printed witness>running_node heard_at>listener_nodes heard_here>has_listener

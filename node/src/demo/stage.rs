@@ -21,18 +21,17 @@ use crate::{
     daemon::{Node, Start},
 };
 
-/// The first port; each node has ten from here on.
+/// The first port. Each node has a block of ten.
 const FIRST_PORT: u16 = 8_700;
-/// The front's, the clients' and the peers'.
+/// Ports used per node: HTTP, clients and peers.
 const PORTS: u16 = 3;
-/// How many nodes.
 pub(super) const NODES: usize = 3;
-/// How long a node may take to start, a killed one's files to become free included.
+/// Timeout for starting a node, including the wait for a killed node's files to be released.
 const START_LIMIT: Duration = Duration::from_secs(20);
-/// How often starting is tried.
+/// Delay between start attempts.
 const START_EVERY: Duration = Duration::from_millis(250);
 
-/// One of the three.
+/// A demo node, running or killed.
 pub(super) struct Seat {
     config: Config,
     running: Option<Running>,
@@ -43,7 +42,7 @@ struct Running {
     node: Node,
 }
 
-/// Where a node's front is.
+/// The address of a node's HTTP server.
 pub(super) fn front(index: usize) -> SocketAddr {
     address(index, 0)
 }
@@ -53,7 +52,7 @@ fn address(index: usize, offset: u16) -> SocketAddr {
     ([127, 0, 0, 1], FIRST_PORT + index * 10 + offset).into()
 }
 
-/// Looks at all ports before anything is started: another demo may have them.
+/// Checks all ports before anything starts, because another demo may be using them.
 pub(super) async fn check_ports() -> Result<(), DemoError> {
     for addr in (0..NODES).flat_map(|index| (0..PORTS).map(move |offset| address(index, offset))) {
         if let Err(error) = std::net::TcpListener::bind(addr) {
@@ -114,12 +113,12 @@ impl Seat {
         &self.config.name
     }
 
-    /// What the node sees, where it runs.
+    /// The node's context, if it is running.
     pub(super) fn context(&self) -> Option<&Context> {
         self.running.as_ref().map(|running| running.node.context())
     }
 
-    /// Starts the node, and tries again for a while: a killed one's files and ports become free a moment later.
+    /// Starts the node. Retries for a while, because a killed node releases its files and ports with a delay.
     pub(super) async fn start(&mut self, start: Start) -> Result<(), DemoError> {
         if self.running.is_some() {
             return Ok(());
@@ -140,7 +139,7 @@ impl Seat {
                 }
                 Ok(Ok(Err(error))) => error.to_string(),
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => "it took too long".to_owned(),
+                Err(_) => "timed out".to_owned(),
             };
             runtime.shutdown_background();
             if began.elapsed() >= START_LIMIT {
@@ -150,7 +149,7 @@ impl Seat {
         }
     }
 
-    /// Ends the node without a word, as `kill -9` would: no task of it runs on, nobody is told.
+    /// Stops the node abruptly, like `kill -9`: all its tasks stop and no peer is notified.
     pub(super) fn kill(&mut self) {
         if let Some(Running { runtime, node }) = self.running.take() {
             runtime.shutdown_background();
@@ -158,7 +157,7 @@ impl Seat {
         }
     }
 
-    /// Stops the node as the service does.
+    /// Stops the node gracefully.
     pub(super) async fn stop(&mut self) {
         if let Some(Running { runtime, node }) = self.running.take() {
             if let Err(error) = runtime.spawn(node.stop()).await {
@@ -168,16 +167,16 @@ impl Seat {
         }
     }
 
-    /// Creates a mount by this node, as radioctl does, and gives its source's name and password.
+    /// Creates a mount through this node, as radioctl does. Returns the source's user name and password.
     pub(super) async fn create_mount(&self, name: &MountName) -> Result<(String, String), DemoError> {
         let mut admin = self.admin().await?;
         let request = CreateMountRequest { name: name.to_string(), ..CreateMountRequest::default() };
         let reply = admin.create_mount(request).await.map_err(DemoError::refused)?.into_inner();
-        let mount = reply.mount.ok_or_else(|| DemoError::Admin("the answer has no mount".into()))?;
+        let mount = reply.mount.ok_or_else(|| DemoError::Admin("the response has no mount".into()))?;
         Ok((mount.username, reply.password))
     }
 
-    /// Sends new listeners and sources elsewhere, or here again.
+    /// Drains a node, or puts it back into service.
     pub(super) async fn set_drained(&self, node: &str, drained: bool) -> Result<(), DemoError> {
         let request = SetDrainedRequest { node: node.to_owned(), drained };
         self.admin().await?.set_drained(request).await.map_err(DemoError::refused)?;
@@ -191,8 +190,10 @@ impl Seat {
         Ok(AdminClient::new(endpoint.connect().await.map_err(|e| DemoError::Admin(e.to_string()))?))
     }
 
-    /// Where another node asks to join.
+    /// The URL that other nodes use to join.
     pub(super) fn peer_url(&self) -> String {
         self.config.peer_urls.first().cloned().unwrap_or_default()
     }
 }
+
+//~ START_LIMIT>START_TIMEOUT Seat>DemoNode Running>RunningNode front>http_address

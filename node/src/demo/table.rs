@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use super::tally::Counts;
 
-/// A kill, and what it cost.
+/// A killed node and the effect on the listeners.
 #[derive(Clone, Debug)]
 pub(super) struct Kill {
     pub(super) node: String,
-    /// How long the MP3 mount had no living origin; `None` while it has none.
+    /// How long the MP3 mount had no running origin. `None` while it still has none.
     pub(super) gap: Option<Duration>,
     /// Each listener's mount, and its counts when the node was killed.
     pub(super) before: Vec<(String, Counts)>,
 }
 
-/// What the table shows.
+/// The data shown in the table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
-    /// Name, and how the node is.
+    /// Each node's name and state.
     pub(super) nodes: Vec<(String, String)>,
     /// Mount, origin's name, the listener's counts and its connections.
     pub(super) mounts: Vec<(String, Option<String>, Counts, u64)>,
@@ -25,7 +25,7 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// The lines.
+    /// Renders the table.
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (name, state) in &self.nodes {
@@ -62,17 +62,17 @@ impl Table {
         line
     }
 
-    /// All of it in a line of words, for the end.
+    /// A one-line summary, printed when the demo ends.
     pub(super) fn sum(&self, deaths: u32) -> String {
         let died = match deaths {
             0 => "No node died".to_owned(),
             1 => "1 node died".to_owned(),
-            more => format!("{more} times a node died"),
+            more => format!("{more} nodes died"),
         };
         let cost = |(mount, _, counts, _): &(String, Option<String>, Counts, u64)| {
             let part = |time: Duration| if time.is_zero() { "nothing".to_owned() } else { seconds(time) };
             let (heard, lost, twice) = (seconds(counts.heard), part(counts.lost), part(counts.repeated));
-            format!("of {heard} of {mount} {lost} was lost and {twice} was heard twice")
+            format!("{mount} played {heard}, {lost} was lost and {twice} was heard twice")
         };
         format!("{died}; {}.", self.mounts.iter().map(cost).collect::<Vec<_>>().join(", "))
     }
@@ -107,7 +107,9 @@ mod tests {
                 "killed node1: no origin yet; /demo.mp3 lost 0.4 s, twice 0.0 s",
             ]
         );
-        let sum = "2 times a node died; of 8.0 s of /demo.mp3 0.6 s was lost and nothing was heard twice.";
+        let sum = "2 nodes died; /demo.mp3 played 8.0 s, 0.6 s was lost and nothing was heard twice.";
         assert_eq!(table.sum(2), sum);
     }
 }
+
+//~ sum#0>summary

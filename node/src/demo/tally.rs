@@ -1,4 +1,4 @@
-//! What a listener lost or got twice: its bytes, compared with the loop's pieces.
+//! Measures lost and repeated audio by matching a listener's bytes against the loop's chunks.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -6,19 +6,19 @@ use bytes::{Bytes, BytesMut};
 
 use super::audio_loop::{Form, MP3_FRAME, Sound, body, page_length};
 
-/// The most that is kept of what cannot be cut yet; a page has at most 65,307 bytes.
+/// Maximum buffered bytes that do not form a chunk yet. An Ogg page has at most 65,307 bytes.
 const MAX_PENDING: usize = 256 * 1024;
 
-/// Counts of one listener, in the loop's time.
+/// One listener's totals, as durations of audio.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// What came in its place, or later.
+    /// Audio received for the first time.
     pub heard: Duration,
-    /// What never came.
+    /// Audio that was skipped.
     pub lost: Duration,
-    /// What came a second time.
+    /// Audio received a second time.
     pub repeated: Duration,
-    /// Bytes that are no piece of the loop; an Ogg stream's two header pages are left out.
+    /// Bytes that match no chunk of the loop. The two Ogg header pages are not counted.
     pub foreign: u64,
 }
 
@@ -33,7 +33,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// A tally that has heard nothing.
+    /// An empty tally for this loop.
     #[must_use]
     pub fn new(sound: Sound) -> Self {
         let places = (0..sound.len()).map(|index| (sound.key(index), index)).collect();
@@ -46,13 +46,13 @@ impl Tally {
         self.counts
     }
 
-    /// The listener had to connect again: what comes next starts at a join point somewhere near the live edge. The cut in the
-    /// bytes does not count, what is missing or comes again does.
+    /// Discards the partial chunk after a reconnect. The new stream starts near the live edge, and any gap or overlap
+    /// is still counted.
     pub fn reconnected(&mut self) {
         self.pending.clear();
     }
 
-    /// Takes the next bytes of the stream.
+    /// Processes the next bytes of the stream.
     pub fn hear(&mut self, bytes: &[u8]) {
         self.pending.extend_from_slice(bytes);
         while let Some(key) = self.cut() {
@@ -64,7 +64,7 @@ impl Tally {
         }
     }
 
-    /// Cuts the next piece, and skips what is none.
+    /// Splits off the next chunk, skipping any other bytes before it.
     fn cut(&mut self) -> Option<Bytes> {
         loop {
             let (start, length) = match self.sound.form {
@@ -80,7 +80,7 @@ impl Tally {
             if self.sound.form == Form::Opus {
                 return Some(body(&self.pending.split_to(length).freeze()));
             }
-            // Two bytes may look like a frame's beginning anywhere: only a whole known frame is one.
+            // The sync word can appear anywhere, so only a complete known frame counts.
             let known = self.pending.get(..length).is_some_and(|frame| self.places.contains_key(frame));
             if known {
                 return Some(self.pending.split_to(length).freeze());
@@ -107,8 +107,8 @@ impl Tally {
         let expected = self.expected.unwrap_or(index);
         let ahead = (index + round - expected) % round;
         let time = self.sound.piece_time();
-        // Nearer from behind than from ahead means that it came before: more than half a round is never lost at once
-        // without the listener being dropped.
+        // A jump of more than half the loop counts as a repeat. A listener that lost that much would have been
+        // disconnected.
         if ahead > round / 2 {
             self.counts.repeated += time;
             return;
@@ -139,7 +139,7 @@ mod tests {
     fn counts(form: Form, indices: impl IntoIterator<Item = usize>) -> Counts {
         let sound = Sound::new(form);
         let mut tally = Tally::new(sound.clone());
-        // In pieces that fit nothing.
+        // Feed chunks that are not aligned to frames or pages.
         stream(&sound, indices).chunks(1_000).for_each(|chunk| tally.hear(chunk));
         tally.counts()
     }
@@ -168,7 +168,7 @@ mod tests {
         tally.hear(&stream(&sound, 0..10)[..1_800]);
         tally.reconnected();
         tally.hear(&stream(&sound, 12..20));
-        // The tenth frame came in part.
+        // The tenth frame was incomplete.
         assert_eq!((tally.counts().lost, tally.counts().repeated), (FRAME * 3, Duration::ZERO));
         tally.reconnected();
         tally.hear(&stream(&sound, 15..30));
@@ -198,3 +198,5 @@ mod tests {
         }
     }
 }
+
+//~ places>indices_by_key hear>receive cut>next_chunk place>count_chunk

@@ -1,4 +1,4 @@
-//! Encoder and listener against a front made here, which carries bytes from the one to the other.
+//! Tests the encoder and the listener against a fake server that forwards bytes between them.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -20,7 +20,7 @@ use super::{
     tally::Tally,
 };
 
-/// What each front here hears of the source goes to all listeners of all fronts.
+/// A fake server. Audio from a source on any server goes to the listeners of all servers.
 async fn front(listener: TcpListener, audio: broadcast::Sender<Vec<u8>>, death: CancellationToken) {
     while let Some(Ok((stream, _))) = death.run_until_cancelled(listener.accept()).await {
         let (audio, death) = (audio.clone(), death.clone());
@@ -43,7 +43,7 @@ async fn connection(mut stream: TcpStream, audio: broadcast::Sender<Vec<u8>>) ->
     let mut chunk = vec![0; 16 * 1024];
     loop {
         let length = stream.read(&mut chunk).await.ok().filter(|length| *length > 0)?;
-        // No listener yet is no error.
+        // It is fine if no listener has connected yet.
         let _ = audio.send(chunk[..length].to_vec());
     }
 }
@@ -89,9 +89,11 @@ async fn the_encoder_changes_nodes_and_the_listener_knows_what_that_cost() {
         until(before.heard + half).await;
         let (after, connections) = ears.counts();
         assert_eq!((after.repeated, connections), (none, 1), "{after:?}");
-        assert!(after.lost <= half, "at most what was on its way: {after:?}");
+        assert!(after.lost <= half, "only audio in transit is lost: {after:?}");
         assert_eq!(progress.connections.load(Ordering::Relaxed), 2);
         encoding.abort();
         listening.abort();
     }
 }
+
+//~ front>fake_server ears>stats the_encoder_changes_nodes_and_the_listener_knows_what_that_cost>encoder_fails_over_and_listener_measures_the_loss

@@ -1,12 +1,12 @@
-//! What `--log-level` lets through: levels and `MODULE=LEVEL`, with commas between them.
+//! Parses `--log-level`: a comma-separated list of levels and `MODULE=LEVEL` entries.
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
-/// What other people's crates say matters when it goes wrong.
+/// Dependencies that log only warnings and errors by default.
 const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
 
-/// openraft says several times a second that a node cannot be reached. What an administrator needs of it this crate says
-/// itself, once ([`autoradio_policy::cluster_log`]); the library is heard by who looks for a fault.
+/// openraft reports an unreachable node several times per second, so it logs only when debugging.
+/// `autoradio_placement::cluster_log` reports such changes once.
 fn openraft(asked: &str) -> LevelFilter {
     match level(asked) {
         Some(LevelFilter::DEBUG) => LevelFilter::WARN,
@@ -15,13 +15,13 @@ fn openraft(asked: &str) -> LevelFilter {
     }
 }
 
-/// The library takes an empty word for `error`.
+/// Parses a level. Rejects the empty string, which the library reads as `error`.
 fn level(word: &str) -> Option<LevelFilter> {
     Some(word.trim()).filter(|word| !word.is_empty())?.parse().ok()
 }
 
-/// The filter, and the words that name no level. The last word about a module counts; what no word is about is as usual, so that a
-/// mistake leaves no log with nothing in it.
+/// Returns the filter and the entries that name no level. The last entry for a module wins. Other modules keep their
+/// defaults, so a typo cannot silence the log.
 pub(super) fn filter(asked: &str) -> (Targets, Vec<&str>) {
     let mut targets = Targets::new()
         .with_default(LevelFilter::INFO)
@@ -31,12 +31,12 @@ pub(super) fn filter(asked: &str) -> (Targets, Vec<&str>) {
     for word in asked.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         let (module, named) = word.split_once('=').map_or((None, word), |(module, named)| (Some(module.trim()), named));
         match (module, level(named)) {
-            // `RUST_LOG` may name spans and fields; a node has none.
+            // `RUST_LOG` syntax can select spans and fields, but the daemon has no spans.
             _ if word.contains('[') => no_levels.push(word),
             (None, Some(level)) => targets = targets.with_default(level),
             (Some(module), Some(level)) => targets = targets.with_target(module, level),
             (None, None) => {
-                // As in `RUST_LOG`, a module's name alone means all that it says.
+                // As in `RUST_LOG`, a bare module name enables all its levels.
                 targets = targets.with_target(word, LevelFilter::TRACE);
                 no_levels.push(word);
             }
@@ -52,7 +52,7 @@ mod tests {
 
     use super::*;
 
-    /// The most that is heard of a module.
+    /// The most verbose level enabled for a module.
     fn heard(asked: &str, module: &str) -> Option<Level> {
         let levels = [Level::TRACE, Level::DEBUG, Level::INFO, Level::WARN, Level::ERROR];
         levels.into_iter().find(|level| filter(asked).0.would_enable(module, level))
@@ -75,7 +75,7 @@ mod tests {
         assert_eq!(heard("off", "autoradio_air"), None);
     }
 
-    /// `AUTORADIO_LOG_LEVEL=warning` left a log without a line, errors included.
+    /// Regression: `AUTORADIO_LOG_LEVEL=warning` disabled all logging, including errors.
     #[test]
     fn a_word_that_is_no_level_is_told_and_costs_nothing() {
         assert_eq!(filter("warning, debug,h2=info,off,h2=loud,tonic=").1, ["warning", "h2=loud", "tonic="]);
@@ -86,3 +86,5 @@ mod tests {
         }
     }
 }
+
+//~ heard>max_level asked>spec openraft_is_heard_by_who_looks_for_a_fault>openraft_logs_only_when_debugging the_last_word_about_a_module_counts>last_entry_for_a_module_wins a_word_that_is_no_level_is_told_and_costs_nothing>invalid_level_is_reported_and_keeps_the_defaults

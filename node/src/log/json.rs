@@ -1,5 +1,7 @@
-//! Lines of the log as objects, for programs that collect them. By hand: `tracing-subscriber`'s own come with a second way to
-//! write every value, which all crates would have to be compiled with.
+//! Formats log events as JSON lines.
+//!
+//! The formatter of `tracing-subscriber` has no hook for field values, so it cannot redact secrets in URLs. It also
+//! writes a duplicate key for a field named `level` or `target`.
 
 use std::fmt;
 
@@ -14,14 +16,14 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
-/// What each line has; fields of the same names get another.
+/// The keys of every line. An event field with one of these names gets a `_` suffix.
 const OWN: [&str; 3] = ["timestamp", "level", "target"];
 
-/// One object a line: `timestamp`, `level`, `target`, `message`, and the fields that the line has besides.
+/// Writes one object per line: `timestamp`, `level`, `target`, `message` and the event's other fields.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Objects;
 
-/// An object with these fields, and the end of its line.
+/// Renders one line, with secrets in URLs redacted and unsafe characters escaped.
 pub(super) fn line(level: &str, target: &str, mut fields: Map<String, Value>) -> String {
     for value in fields.values_mut() {
         if let Value::String(text) = value {
@@ -119,3 +121,5 @@ mod tests {
         assert!(line["timestamp"].as_str().unwrap().ends_with('Z') && line["target"].is_string());
     }
 }
+
+//~ OWN>RESERVED_KEYS Objects>JsonFormat Written>Buffer said>values a_line_is_an_object_with_all_that_was_said>event_becomes_one_object_with_all_fields

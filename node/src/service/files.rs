@@ -1,5 +1,5 @@
-//! Configuration that is written after the installation: `/etc/default/etcd` starts the cluster, and `DOMAIN=` gives it its first
-//! domain, in either order and without a restart.
+//! Applies configuration written after installation, without a restart. `/etc/default/etcd` starts the cluster and
+//! `DOMAIN=` sets its first domain, in either order.
 
 use std::time::Duration;
 
@@ -17,12 +17,13 @@ use crate::{
     notify,
 };
 
-/// Three small files. They count when they were the same twice: a script may write them line by line.
+/// Polling three small files is cheap. A change applies only after two identical reads, because a script may write line
+/// by line.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The longest wait before what failed is tried again.
+/// Maximum delay between retries.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
-/// Acts on the files now, and whenever they have changed.
+/// Applies the files now and after every change.
 pub(super) async fn follow(daemon: &Daemon) {
     let (mut seen, mut due) = (None, None);
     let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
@@ -30,7 +31,7 @@ pub(super) async fn follow(daemon: &Daemon) {
         let now = spawn_blocking(Layers::read).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
             if seen.is_some() {
-                tracing::info!("the configuration has changed; a member of a cluster takes it at its next start");
+                tracing::info!("the configuration has changed; a cluster member applies it at its next start");
                 now.iter().flat_map(|layers| &layers.complaints).for_each(|complaint| tracing::warn!("{complaint}"));
             }
             (seen, due) = (Some(now), Some(Instant::now()));
@@ -70,7 +71,7 @@ async fn act(daemon: &Daemon, layers: Result<Layers, String>) -> Result<(), Stri
     Ok(())
 }
 
-/// Gives the domain to a cluster that was founded without one. One that somebody set, or took away, stays as it is.
+/// Sets the domain of a cluster that was created without one. A domain that an operator set or cleared is left alone.
 async fn first_domain(context: &Context, domain: String) -> Result<(), String> {
     if context.raft.catalog().settings.get(&Setting::Domain).is_some_and(|kept| !kept.is_empty()) {
         return Ok(());
@@ -80,7 +81,9 @@ async fn first_domain(context: &Context, domain: String) -> Result<(), String> {
     let put = Op::Put(PutRequest { key: key.clone(), value: domain.into(), ..PutRequest::default() });
     let compare = vec![is(CompareTarget::Version(1)), is(CompareTarget::Value(Bytes::new()))];
     let done = context.raft.propose(Command::Txn(TxnRequest { compare, success: vec![put], failure: vec![] })).await;
-    done.map_err(|error| format!("the cluster cannot be given its domain yet: {error}"))?;
+    done.map_err(|error| format!("cannot set the cluster's domain yet: {error}"))?;
     let is_founded = context.raft.catalog().settings.contains_key(&Setting::Domain);
-    is_founded.then_some(()).ok_or_else(|| "the cluster cannot be given its domain yet: it is being founded".into())
+    is_founded.then_some(()).ok_or_else(|| "cannot set the cluster's domain yet: the cluster is still being created".into())
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL

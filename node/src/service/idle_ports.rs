@@ -1,5 +1,5 @@
-//! systemd's ports are open whether there is a node or not. While there is none, connections are closed as they come: an encoder
-//! that is left waiting does not try the next node.
+//! Closes connections to systemd's sockets while no node is running. The sockets stay open without a node, and an
+//! encoder that is left waiting does not try the next node.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use crate::{
     daemon::Daemon,
 };
 
-/// Closes connections whenever the daemon is part of no cluster.
+/// Closes incoming connections while the daemon is not a cluster member.
 pub(super) async fn refuse(daemon: &Daemon) {
     let is_idle = |presence: &Presence| matches!(presence, Err(Absent::Stranger));
     let mut presence = daemon.watch_context();
@@ -28,9 +28,9 @@ async fn close_all(address: SocketAddr) {
     let listener = match inherited::tcp_listener(address).and_then(|it| it.map(TcpListener::from_std).transpose()) {
         Ok(Some(listener)) => listener,
         Ok(None) => return,
-        Err(error) => return tracing::warn!(%address, %error, "who connects here is left waiting"),
+        Err(error) => return tracing::warn!(%address, %error, "cannot use this socket; its connections will hang until the node starts"),
     };
-    let mut accepting = Accepting::new("those who come before there is a node");
+    let mut accepting = Accepting::new("clients before the node has started");
     loop {
         if let Err(error) = listener.accept().await {
             accepting.failed(&error).await;

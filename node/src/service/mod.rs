@@ -1,4 +1,4 @@
-//! What `autoradio-node run` does as a machine's service: it says how it is, and takes its configuration when that is written.
+//! What `autoradio-node run` does as a system service: it reports its status and applies new configuration files.
 
 mod files;
 mod idle_ports;
@@ -15,7 +15,7 @@ const DATA_DIR: &str = "/var/lib/autoradio";
 
 /// Starts the tasks, which end with the daemon.
 pub(crate) fn start(daemon: &Daemon) {
-    daemon.lasting().keep("the service's chores", daemon.clone(), |daemon, stop| {
+    daemon.lasting().keep("service tasks", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
             let all = async { tokio::join!(files::follow(daemon), status::show(daemon), idle_ports::refuse(daemon)) };
             stop.run_until_cancelled(all).await;
@@ -23,12 +23,13 @@ pub(crate) fn start(daemon: &Daemon) {
     });
 }
 
-/// Keeps root from becoming the daemon in the service's folder: the service could not read what it wrote.
+/// Prevents root from running the daemon in the service's directory. The service could not read the files that root
+/// creates.
 pub(crate) fn refuse_root(data_dir: &Path) -> anyhow::Result<()> {
     let is_the_services = data_dir == Path::new(DATA_DIR) && data_dir.metadata().is_ok_and(|dir| dir.uid() != 0);
     anyhow::ensure!(
         !(is_the_services && rustix::process::geteuid().is_root()),
-        "{DATA_DIR} is the service's, which could not read what root writes there. First: systemctl start autoradio-node"
+        "{DATA_DIR} belongs to the service, which cannot read files created by root. First run: systemctl start autoradio-node"
     );
     Ok(())
 }

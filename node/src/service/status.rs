@@ -15,12 +15,12 @@ use crate::{
     notify,
 };
 
-/// As often as nodes report.
+/// The same interval as load reports.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// A node at its limit is full and not full by turns.
+/// Limits the warning, because a node at its limit alternates between full and not full.
 const WARN_EVERY: Duration = Duration::from_secs(300);
 
-/// What a daemon says that is part of no cluster: which command is next, and who is in its way.
+/// The status of a daemon that is not a cluster member: the next command to run, and any port conflicts.
 pub(crate) async fn waiting(config: &Config) -> String {
     let next = StartError::NotInitialised.to_string();
     if !socket_unit::is_expected() {
@@ -36,12 +36,12 @@ pub(crate) async fn waiting(config: &Config) -> String {
         conflicts.chain(socket_unit::has_failed().then(port_service::socket_unit_failure)).collect::<Vec<_>>()
     };
     match tokio::task::spawn_blocking(look).await {
-        Ok(conflicts) if !conflicts.is_empty() => format!("{next}. Found at the start: {}", conflicts.join("; ")),
+        Ok(conflicts) if !conflicts.is_empty() => format!("{next}. Found at startup: {}", conflicts.join("; ")),
         _ => next,
     }
 }
 
-/// Keeps the line up to date while there is a node.
+/// Keeps the `systemctl status` line current while a node is running.
 pub(super) async fn show(daemon: &Daemon) {
     let (presence, mut shown, mut warned) = (daemon.watch_context(), String::new(), None::<Instant>);
     loop {
@@ -58,7 +58,7 @@ pub(super) async fn show(daemon: &Daemon) {
             tracing::warn!(
                 max_clients = context.config.max_clients,
                 bwlimit = context.config.bwlimit_mbit_per_s,
-                "this node gets no new listeners: {reason}. Raise it in /etc/autoradio/autoradio.toml, or add a node"
+                "this node gets no new listeners: {reason}. Raise the limit in /etc/autoradio/autoradio.toml, or add a node"
             );
         }
         if notify::is_heard() {
@@ -70,3 +70,5 @@ pub(super) async fn show(daemon: &Daemon) {
         }
     }
 }
+
+//~ LOOK_EVERY>POLL_INTERVAL look>find_conflicts

@@ -1,28 +1,29 @@
-//! Reads this node's own `/metrics`. statsd and `docs/metrics.md` are made of it, so that a metric is defined once. Pure.
+//! Parses this node's own `/metrics`. statsd and `docs/metrics.md` are derived from it, so each metric is defined once.
+//! No IO.
 
 /// A metric, with its values.
 #[derive(Debug, Default)]
 pub struct Metric<'a> {
-    /// Without the `_total` of a counter.
+    /// The name, without a counter's `_total` suffix.
     pub name: &'a str,
     /// `counter`, `gauge` or `histogram`.
     pub kind: &'a str,
-    /// What it means.
+    /// The help text.
     pub help: &'a str,
-    /// Those that are whole numbers, as all counters and gauges are.
+    /// The integer samples. All counters and gauges are integers.
     pub samples: Vec<Sample<'a>>,
 }
 
 /// One value.
 #[derive(Debug)]
 pub struct Sample<'a> {
-    /// Names and values.
+    /// Label names and values.
     pub labels: Vec<(&'a str, &'a str)>,
     /// The value.
     pub value: u64,
 }
 
-/// The metrics in a text.
+/// Parses the Prometheus text format.
 #[must_use]
 pub fn read(text: &str) -> Vec<Metric<'_>> {
     let mut metrics: Vec<Metric<'_>> = Vec::new();
@@ -38,7 +39,7 @@ pub fn read(text: &str) -> Vec<Metric<'_>> {
     metrics
 }
 
-/// Names of mounts and nodes have no quotes, so that nothing is escaped.
+/// Parses one sample. Mount and node names contain no quotes, so labels need no unescaping.
 fn sample(line: &str) -> Option<Sample<'_>> {
     let (series, value) = line.rsplit_once(' ')?;
     let labels = series.split_once('{').and_then(|(_, labels)| labels.strip_suffix("\"}")).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What this node says of itself to the others, once a second.
+//! Builds the load report that this node sends to the others every second.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,14 @@ use autoradio_placement::{Load, MountLoad};
 
 use crate::context::Context;
 
-/// What keeps this node from being what it should, the gravest first.
+/// The node's most serious local problem, or an empty string.
 fn complaint(ctx: &Context) -> String {
     let outdated = ctx.raft.consensus().outdated().map(str::to_owned);
     outdated.or_else(|| ctx.config.places.complaint()).unwrap_or_default()
 }
 
-/// This node's report, with what it holds of each mount. Each call takes the next sequence number, so only one task calls it.
+/// Builds this node's report, including its state of each mount. Each call uses the next sequence number, so only one
+/// task may call it.
 #[must_use]
 pub fn gather(ctx: &Context, mounts: BTreeMap<MountName, MountLoad>) -> Load {
     let metrics = &ctx.metrics;

@@ -1,4 +1,4 @@
-//! What the node says of itself and of the cluster over HTTP, and to the other nodes.
+//! Status pages, metrics, and the load report sent to other nodes.
 
 mod by_mount;
 pub mod exposition;

@@ -1,4 +1,4 @@
-//! Pages that cost something to make: once a second for all who ask, and not at all while nobody does.
+//! A cache for expensive pages. A page is rendered on demand, at most once per second.
 
 use std::{
     sync::Arc,
@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 /// How old a page may be.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// A page, or whatever else is made for who asks. Cheap to clone, all clones are one.
+/// A cached value. Clones share the cache.
 #[derive(Debug)]
 pub(crate) struct Shared<T> {
     made: Arc<Mutex<Option<(Instant, T)>>>,
@@ -29,8 +29,8 @@ impl<T> Clone for Shared<T> {
 }
 
 impl<T: Clone + Send + 'static> Shared<T> {
-    /// The page; where there is none that is fresh, `make` makes it, on a thread that may take its time. Who comes meanwhile waits for
-    /// it, and who hangs up has not asked for nothing: the next one finds it. `None`: the page could not be made, which is a bug.
+    /// Returns the cached page, or runs `make` on a blocking thread if it is stale. Concurrent callers wait for that
+    /// result, which is cached even if the first caller disconnects. Returns `None` if `make` panicked.
     pub(crate) async fn get(&self, make: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let mut place = self.made.clone().lock_owned().await;
         if let Some((_, page)) = place.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
@@ -41,7 +41,7 @@ impl<T: Clone + Send + 'static> Shared<T> {
             *place = Some((Instant::now(), page.clone()));
             page
         });
-        making.await.inspect_err(|error| tracing::error!(%error, "a page could not be made; this is a bug")).ok()
+        making.await.inspect_err(|error| tracing::error!(%error, "cannot render a page; this is a bug")).ok()
     }
 }
 
@@ -53,7 +53,7 @@ mod tests {
 
     use super::*;
 
-    /// Whoever asked had a page made of his own, of 17 to 80 ms of the processor.
+    /// Regression: every request rendered its own page, at 17 to 80 ms of CPU time each.
     #[tokio::test]
     async fn it_is_made_once_for_all_who_ask_also_where_the_first_hangs_up() {
         let (shared, made) = (Shared::default(), Arc::new(AtomicU32::new(0)));
@@ -61,7 +61,7 @@ mod tests {
             let (shared, made) = (shared.clone(), made.clone());
             async move { shared.get(move || made.fetch_add(1, Ordering::Relaxed)).await }
         };
-        // It is being made when its only asker goes away.
+        // The only caller disconnects while the page is being rendered.
         let (go_on, held) = std::sync::mpsc::channel();
         let slow = made.clone();
         let first = shared.get(move || held.recv().map(|()| slow.fetch_add(1, Ordering::Relaxed)).unwrap());
@@ -69,10 +69,12 @@ mod tests {
         go_on.send(()).unwrap();
         let all = join_all((0..50).map(|_| ask())).await;
         assert_eq!((all, made.load(Ordering::Relaxed)), (vec![Some(0); 50], 1));
-        // One that is a second old is made anew.
+        // A page that is a second old is rendered again.
         if let Some((at, _)) = &mut *shared.made.lock().await {
             *at = at.checked_sub(FRESH).expect("the machine has run for a second");
         }
         assert_eq!(ask().await, Some(1));
     }
 }
+
+//~ FRESH>MAX_AGE Shared>PageCache place>slot it_is_made_once_for_all_who_ask_also_where_the_first_hangs_up>page_is_rendered_once_even_if_the_first_caller_disconnects

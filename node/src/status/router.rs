@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{context::Context, metrics::Metrics};
 
-/// What the pages read.
+/// State of the page handlers.
 #[derive(Clone)]
 pub(super) struct Pages {
     pub(super) view: ViewHandle,
@@ -50,7 +50,7 @@ impl Pages {
     }
 }
 
-/// What is made once for all who ask.
+/// The caches of the expensive pages.
 #[derive(Clone, Default)]
 pub(super) struct Made {
     status: Shared<Bytes>,
@@ -79,7 +79,7 @@ pub(super) fn routes(pages: Pages) -> Router {
         .with_state(pages)
 }
 
-/// The headers that each answer has.
+/// Adds the security and caching headers to every response.
 async fn secure(request: Request, next: Next) -> Response {
     let is_framed = request.uri().path() == "/player.html";
     let mut response = next.run(request).await;
@@ -106,10 +106,10 @@ async fn status_json(State(pages): State<Pages>) -> Response {
     let write = move || {
         let mut status = status(&view);
         for mount in &mut status.mounts {
-            // Where a source comes from is the operator's business and not the public's.
+            // Source addresses are not public.
             mount.source = None;
         }
-        Bytes::from(serde_json::to_vec(&status).expect("only texts, numbers and lists are in it"))
+        Bytes::from(serde_json::to_vec(&status).expect("plain data always serializes"))
     };
     match pages.made.status.get(write).await {
         Some(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
@@ -125,7 +125,7 @@ async fn metrics(State(pages): State<Pages>) -> Response {
 /// For load balancers and supervisors: whether this node should get listeners.
 async fn healthz(State(pages): State<Pages>) -> Response {
     match unhealthy(&pages, &pages.view.now()) {
-        // Streams go on without room for changes, so that this is a remark and no reason.
+        // Streams keep playing on a full disk, so the node is still healthy.
         None if pages.raft.as_ref().is_some_and(|raft| raft.space().full) => {
             (StatusCode::OK, "ok; the disk is full, and changes are refused until there is room\n").into_response()
         }
@@ -139,7 +139,7 @@ fn unhealthy(pages: &Pages, view: &ClusterView) -> Option<String> {
         return Some("the node is stopping".to_owned());
     }
     if let Some(fatal) = pages.raft.as_ref().and_then(|raft| raft.status().fatal) {
-        return Some(format!("the consensus has stopped: {fatal}"));
+        return Some(format!("Raft has stopped: {fatal}"));
     }
     if !pages.metrics.life.ready() {
         return Some("the node is starting".to_owned());
@@ -158,7 +158,7 @@ async fn not_found() -> Response {
     (StatusCode::NOT_FOUND, "There is nothing here. The stations of this cluster are listed on /\n").into_response()
 }
 
-/// Icecast's form, with the cluster's totals; players' web pages on other sites read it.
+/// The cluster's totals in Icecast's format. Web players on other sites read this page.
 async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response {
     let client = request.extensions().get::<Client>();
     let (scheme, host) = client.map_or(("http", None), |client| (client.scheme(), client.host.as_deref()));
@@ -184,3 +184,5 @@ async fn icecast_json(State(pages): State<Pages>, request: Request) -> Response 
 #[cfg(test)]
 #[path = "router_tests.rs"]
 mod tests;
+
+//~ Made>Caches made>caches

@@ -42,7 +42,7 @@ async fn the_page_runs_only_its_own_script() {
     assert_eq!(policy.matches("'sha256-").count(), 2, "{policy}");
     assert!(!policy.contains(&empty) && !policy.contains("unsafe"), "{policy}");
     assert_eq!(headers["x-content-type-options"], "nosniff");
-    // Nothing that the policy would block, and no markup out of data.
+    // The page uses nothing that the policy blocks, and never builds markup from data.
     assert_eq!((body.matches("<script>").count(), body.matches("<style").count()), (1, 1));
     for bad in ["innerHTML", "insertAdjacentHTML", "document.write", " style=\"", " onclick=", "http://", "https://"] {
         assert!(!body.contains(bad), "{bad}");
@@ -69,7 +69,7 @@ async fn the_status_is_json_with_what_the_page_reads() {
     assert_eq!(json["mounts"][0]["name"], "/live.ogg");
     assert_eq!(json["cluster"]["can_lose"], 1);
     assert!(!body.contains("192.0.2.9") && !body.contains("argon2"), "{body}");
-    // Each field that the script takes is there.
+    // Every field that the script reads exists.
     for (kind, of) in
         [("node", &json["nodes"][0]), ("mount", &json["mounts"][0]), ("status", &json), ("cluster", &json["cluster"])]
     {
@@ -124,3 +124,5 @@ async fn what_is_not_there_is_said_in_text() {
         headers["content-type"].to_str().unwrap().starts_with("text/plain") && body.contains("There is nothing here")
     );
 }
+
+//~ the_players_frame_may_stand_in_other_sites_and_nothing_else>only_the_player_may_be_framed what_is_not_there_is_said_in_text>unknown_path_gets_a_plain_text_404

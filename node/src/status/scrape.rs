@@ -1,5 +1,5 @@
-//! Gauges that are read from the view. Their labels are mounts and nodes, so that there are no more than the catalog has, and so
-//! many that they are written once for all who ask.
+//! Gauges derived from the cluster view. Their labels are mounts and nodes, so the catalog bounds their number. There
+//! can be thousands, so their text is cached.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::{context::Context, metrics::exposition};
 
 type ByName = Family<Vec<(&'static str, String)>, Gauge>;
 
-/// Registers the gauges of the whole, of this moment.
+/// Registers the current values of the gauges that have no labels.
 pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option<&RaftHandle>) {
     let mut gauge = |name: &str, help: &str, value: u64| {
         let gauge = Gauge::<i64>::default();
@@ -42,12 +42,12 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
     gauge("dns_up", "Whether DNS is answered on all addresses", u64::from(own.dns == DNS_SERVING));
     gauge(
         "https_certificate_expiry_seconds",
-        "When the certificate for HTTPS ends, since 1970; 0: none",
+        "Expiry of the HTTPS certificate as Unix time; 0 if there is none",
         u64::try_from(own.https.not_after_s).unwrap_or(0),
     );
     let most = view.catalog.members.get(&view.me).map_or(0, |me| me.public.max_clients);
-    gauge("listeners_max", "How many listeners this node takes", most.into());
-    gauge("quorum", "Whether a majority is in reach", u64::from(view.quorum));
+    gauge("listeners_max", "Maximum listeners on this node", most.into());
+    gauge("quorum", "Whether a majority is reachable", u64::from(view.quorum));
     gauge("store_revision", "The store's revision", u64::try_from(view.catalog.revision).unwrap_or(0));
 }
 
@@ -63,7 +63,7 @@ impl ByLabel {
         Self { text: Shared::default(), on_air: context.http.on_air.clone() }
     }
 
-    /// As they were in this view, or less than a second before.
+    /// Renders the gauges for `view`, or returns text cached less than a second ago.
     pub(crate) async fn text(&self, view: Arc<ClusterView>) -> Arc<str> {
         let on_air = self.on_air.clone();
         let write = move || {
@@ -81,23 +81,23 @@ impl ByLabel {
     }
 }
 
-/// Of the consensus, the store below it, and the certificates that it runs on.
+/// Gauges of Raft, the store and the peer certificate.
 fn store(gauge: &mut impl FnMut(&str, &str, u64), raft: &RaftHandle) {
     let (status, space, size) = (raft.status(), raft.space(), raft.read(|machine| machine.size()));
-    gauge("raft_term", "The consensus' term", status.term);
+    gauge("raft_term", "The current Raft term", status.term);
     gauge("raft_last_log_index", "The last entry in the log", status.last_log_index);
     gauge("raft_applied_index", "The last entry applied", status.applied_index);
-    gauge("raft_leader", "Whether this node leads", u64::from(status.role == Role::Leader));
+    gauge("raft_leader", "Whether this node is the leader", u64::from(status.role == Role::Leader));
     gauge("raft_has_leader", "Whether a leader is known", u64::from(status.leader.is_some()));
-    gauge("raft_proposals_pending", "Changes under way", raft.proposals().pending());
+    gauge("raft_proposals_pending", "Proposals in flight", raft.proposals().pending());
     gauge("store_size_bytes", "The store's size, with its history", size.bytes);
-    gauge("store_disk_available_bytes", "What is left on the disk below the store", space.available_bytes);
-    gauge("store_disk_needed_bytes", "What must be left for changes to be taken", space.needed_bytes);
-    gauge("store_disk_full", "Whether changes are refused for want of room", u64::from(space.full));
+    gauge("store_disk_available_bytes", "Free space on the store's disk", space.available_bytes);
+    gauge("store_disk_needed_bytes", "Free space required to accept writes", space.needed_bytes);
+    gauge("store_disk_full", "Whether writes are rejected because the disk is full", u64::from(space.full));
     let expiry_s = raft.peers().keyring().credentials().map_or(0, |own| own.validity().not_after_s);
     gauge(
         "peer_certificate_expiry_seconds",
-        "When the certificate for other nodes ends, since 1970; 0: none",
+        "Expiry of the peer certificate as Unix time; 0 if there is none",
         expiry_s,
     );
 }
@@ -121,12 +121,12 @@ fn nodes(registry: &mut Registry, view: &ClusterView) {
             }
         }
     }
-    registry.register("node_up", "Whether this node hears a node", up);
+    registry.register("node_up", "Whether this node receives a node's reports", up);
     registry.register("node_fit", "Whether a node gets new listeners", fit);
-    registry.register("node_reached", "Whether this node reaches another's port for nodes", reached);
-    registry.register("node_listeners", "Listeners of a node, as this node heard", listeners);
+    registry.register("node_reached", "Whether this node can connect to a node's peer port", reached);
+    registry.register("node_listeners", "Listeners of a node, as last reported", listeners);
     registry.register("node_needed_bytes_per_second", "Bandwidth that counts against a node's --bwlimit", needed);
-    registry.register("node_sent_bytes_per_second", "What a node sends to listeners", sent);
+    registry.register("node_sent_bytes_per_second", "Rate at which a node sends to listeners", sent);
 }
 
 fn links(registry: &mut Registry, view: &ClusterView) {
@@ -158,9 +158,9 @@ fn mounts(registry: &mut Registry, view: &ClusterView) {
         epoch.add(name, ConstGauge::new(number(log.map_or(0, |log| log.epoch))));
     }
     registry.register("mount_listeners", "Listeners of a mount on this node", listeners);
-    registry.register("mount_live", "Whether frames of a mount come in on this node", live);
+    registry.register("mount_live", "Whether this node is receiving a mount's frames", live);
     registry.register("mount_bitrate_bits_per_second", "A mount's bit rate, as measured on this node", bitrate);
-    registry.register("mount_source_up", "Whether a mount has a source on any node; a fallback is none", source);
+    registry.register("mount_source_up", "Whether a mount has a source on any node; fallbacks do not count", source);
     registry.register("mount_epoch", "Epoch of a mount's newest frame on this node", epoch);
 }
 
@@ -176,11 +176,11 @@ fn playing(registry: &mut Registry, view: &ClusterView) {
     let failing = active.values().filter(|playing| playing.has_failing_relay()).count();
     let help = "What a mount plays: 0 nothing, 1 source, 2 DJ, 3 relay, 4 fallback, 5 transcoder";
     registry.register("mount_playing", help, kinds);
-    registry.register("mount_playing_since_seconds", "When a mount began to play that, since 1970; 0: unknown", times);
+    registry.register("mount_playing_since_seconds", "Unix time of the last change of mount_playing; 0 if unknown", times);
     registry.register("relays_failing", "Relayed mounts whose URLs all fail", ConstGauge::new(number(failing as u64)));
 }
 
-/// Read from the logs themselves: this node's own report may be a second older than the origin's.
+/// Reads the mount logs directly, because this node's own report may be a second older than the origin's.
 fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
     let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), Logs::of(view));
     for name in view.catalog.mounts.keys() {
@@ -196,17 +196,17 @@ fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
     }
     registry.register(
         "fabric_lag_frames",
-        "Frames that a mount's origin has reported, and this node's copy lacks",
+        "Frames by which this node's copy of a mount is behind the origin",
         lag,
     );
-    registry.register("mount_gaps", "Times that a mount went on after two seconds without frames, or lost ones", gaps);
+    registry.register("mount_gaps", "Times that a mount lost frames or resumed after two seconds without any", gaps);
 }
 
-/// What `radioctl status` says of the whole. It looks at every mount, and so is written once too.
+/// The cluster health that `radioctl status` shows. It scans every mount, so it is cached too.
 fn judgement(registry: &mut Registry, view: &ClusterView) {
     let health = health(view);
     let gauge = |count: usize| ConstGauge::new(number(count as u64));
-    registry.register("problems", "Problems that radioctl status names", gauge(health.problems.len()));
+    registry.register("problems", "Problems listed by radioctl status", gauge(health.problems.len()));
     registry.register(
         "voters_spare",
         "Voters that may fail before the majority is lost",
@@ -217,3 +217,5 @@ fn judgement(registry: &mut Registry, view: &ClusterView) {
 fn number(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
+
+//~ judgement>cluster_health heard>report on_air>mount_logs

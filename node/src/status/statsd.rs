@@ -1,4 +1,4 @@
-//! Sends what `/metrics` has to statsd, as `autoradio.NODE.NAME.LABEL`.
+//! Sends the metrics of `/metrics` to statsd, as `autoradio.NODE.NAME.LABEL`.
 
 use std::{
     collections::BTreeMap,
@@ -17,19 +17,19 @@ use tokio::{
 use super::{exposition, router::Pages};
 use crate::{config::Statsd, context::Context};
 
-/// statsd's own default between two flushes.
+/// statsd's default flush interval.
 const EVERY: Duration = Duration::from_secs(10);
-/// What passes every path without fragments.
+/// The largest payload that avoids IP fragmentation on any path.
 const DATAGRAM_BYTES: usize = 1_232;
 const SEND_LIMIT: Duration = Duration::from_secs(1);
 
-/// Counters as they were sent last: statsd is told what they have grown by.
+/// The counter values at the last send. statsd expects increments.
 type Sent = BTreeMap<String, u64>;
 
 /// Sends until the node stops, unless statsd is turned off.
 pub(crate) fn start(context: &Context) {
     let Statsd::At(address) = context.config.reporting.statsd.clone() else { return };
-    context.lasting.keep("the sender to statsd", (context.clone(), address), |(context, address), stop| {
+    context.lasting.keep("statsd sender", (context.clone(), address), |(context, address), stop| {
         Box::pin(async move {
             stop.run_until_cancelled(keep(context, address)).await;
         })
@@ -51,14 +51,15 @@ async fn keep(context: &Context, address: &str) {
             Ok(now) => (sent, has_failed) = (Arc::new(now), false),
             Err(_) if has_failed => {}
             Err(error) => {
-                tracing::warn!(address, %error, "metrics cannot be sent to statsd; correct --statsd, or say off");
+                tracing::warn!(address, %error, "metrics cannot be sent to statsd; correct --statsd, or set it to off");
                 has_failed = true;
             }
         }
     }
 }
 
-/// The name is looked up each time, since collectors move. Most listen on IPv4 only, also on `localhost`.
+/// Resolves the name on every send, because collectors move. Prefers IPv4, because most collectors listen only there,
+/// even on `localhost`.
 fn connect(address: &str, node: &str) -> MetricResult<StatsdClient> {
     let to = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6);
     let to = to.ok_or_else(|| io::Error::other("the name has no address"))?;
@@ -79,7 +80,7 @@ fn send(client: &StatsdClient, text: &str, events: &autoradio_events::Metrics, b
                 client.gauge(&name, sample.value)?;
                 continue;
             }
-            // One that is less has begun anew.
+            // A counter that decreased has been reset.
             let grown = before.get(&name).and_then(|before| sample.value.checked_sub(*before));
             client.count(&name, grown.unwrap_or(sample.value))?;
             sent.insert(name, sample.value);
@@ -97,7 +98,7 @@ fn send(client: &StatsdClient, text: &str, events: &autoradio_events::Metrics, b
     Ok(sent)
 }
 
-/// A name as one part of a path of Graphite's: `/live.ogg` is `live_ogg`.
+/// Escapes a name as one segment of a Graphite path: `/live.ogg` becomes `live_ogg`.
 fn segment(name: &str) -> String {
     let mut part = String::with_capacity(name.len());
     for byte in name.trim_start_matches('/').bytes() {
@@ -140,3 +141,5 @@ mod tests {
         assert!(second.contains("a.dns_queries:2|c") && !second.contains("|ms"), "{second}");
     }
 }
+
+//~ EVERY>FLUSH_INTERVAL SEND_LIMIT>SEND_TIMEOUT Sent>LastCounters keep>run

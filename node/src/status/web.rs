@@ -1,4 +1,4 @@
-//! What browsers are sent: the front page, the player for a station's page, and that player in a frame.
+//! Serves the home page, the embeddable player script, and the player's iframe page.
 
 use std::sync::LazyLock;
 
@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 const INDEX: &str = include_str!("web/index.html");
 const FRAME: &str = include_str!("web/frame.html");
-/// In a block of its own: the page that loads it gains one element, and no names.
+/// Wrapped in a block, so that the embedding page gains one custom element and no global names.
 const PLAYER: &str = concat!(
     "\"use strict\";\n{\n",
     include_str!("web/numbered.js"),
@@ -23,7 +23,8 @@ const PLAYER: &str = concat!(
 static INDEX_POLICY: LazyLock<String> = LazyLock::new(|| policy(INDEX, "'none'"));
 static FRAME_POLICY: LazyLock<String> = LazyLock::new(|| policy(FRAME, "*"));
 
-/// Only the page's own script and style run, and the player, which goes to other nodes and shows the station's covers.
+/// The content security policy. It allows only the page's own script and style, and the player, which connects to other
+/// nodes and loads cover images.
 fn policy(page: &str, ancestors: &str) -> String {
     let (script, style) = (hash_of(page, "script"), hash_of(page, "style"));
     format!(

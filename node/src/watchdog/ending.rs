@@ -1,4 +1,4 @@
-//! That the process is to end, and with which code if it has to be made to.
+//! Tracks whether the process is shutting down, and the exit code to use if the watchdog must force the exit.
 
 use std::{
     ffi::c_int,
@@ -16,8 +16,8 @@ use signal_hook::{
 
 use super::EXIT_FROZEN;
 
-/// What asks this process to end. A terminal that closes is among it, unless whoever started the process had that ignored, as
-/// `nohup` does: to be asked before anything is listened to.
+/// The signals that stop the process. SIGHUP is included unless it was ignored at startup, as under `nohup`. Call this
+/// before installing any signal handler.
 #[must_use]
 pub fn signals() -> Vec<c_int> {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -30,35 +30,35 @@ fn ignores(status: &str, signal: c_int) -> bool {
     ignored.is_some_and(|ignored| ignored >> (signal - 1) & 1 == 1)
 }
 
-/// Says that the process is to end: from then on it has so long for it as [`super::Patience`] says. Clones are one.
+/// Starts the watchdog's shutdown deadline (see [`super::Patience`]). Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Ending {
     asked: Arc<AtomicBool>,
-    /// 0 while it is not ending by itself.
+    /// The exit code of a shutdown that the process started itself, or 0.
     code: Arc<AtomicU8>,
 }
 
 impl Ending {
-    /// From now on these [`signals`] let the process end by itself, in the time that it has for that. The next one ends it at
-    /// once, by the system's means, which ask nobody.
+    /// Installs handlers for these [`signals`]. The first signal starts a graceful shutdown. A second one kills the
+    /// process at once, through the default action.
     ///
     /// # Errors
-    /// The system's.
+    /// A handler cannot be installed.
     pub fn heed(&self, signals: &[c_int]) -> io::Result<()> {
         for &signal in signals {
-            // In this order: the first one finds that none has come.
+            // The order matters: the first handler must see the flag before the second one sets it.
             flag::register_conditional_default(signal, self.asked.clone())?;
             flag::register(signal, self.asked.clone())?;
         }
         Ok(())
     }
 
-    /// The process ends by itself, with `code`, which it has as well if it has to be made to.
+    /// Records that the process is exiting with `code`. The watchdog uses the same code if it must force the exit.
     pub fn begin(&self, code: u8) {
         let _first = self.code.compare_exchange(0, code.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// The code that the process is ended with if it does not end; `None` while it is not to.
+    /// The exit code for a forced exit, or `None` if no shutdown is in progress.
     pub(super) fn code(&self) -> Option<u8> {
         match self.code.load(Ordering::Relaxed) {
             0 => self.asked.load(Ordering::Relaxed).then_some(EXIT_FROZEN),
@@ -77,3 +77,5 @@ mod tests {
         assert!(ignores(status, SIGHUP) && !ignores(status, SIGTERM) && !ignores("", SIGHUP));
     }
 }
+
+//~ Ending>Shutdown asked>signalled heed>install what_nohup_ignores_is_seen>ignored_sighup_is_detected

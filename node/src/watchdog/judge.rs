@@ -1,48 +1,48 @@
-//! What looks at the runtime mean. Pure.
+//! Decides from periodic samples whether the runtime is frozen. No IO.
 
 use std::time::Duration;
 
-/// How far a thread of the runtime has come. It stays as it is for as long as the thread is within a task.
+/// A worker thread's progress counters. They do not change while the thread is inside one task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Turn {
-    /// How often it went to sleep for want of tasks, and woke up: odd while it sleeps.
+    /// How often the thread has parked and unparked. Odd while it is parked.
     pub(super) parks: u64,
-    /// How long it was busy, told after some dozens of tasks.
+    /// Total busy time, which tokio updates every few dozen tasks.
     pub(super) busy: Duration,
 }
 
-/// What the kernel says of a thread that is within a task.
+/// The kernel's state of a thread that is inside a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doing {
-    /// It waits for a lock, or an answer.
+    /// Sleeping on a lock or another event.
     Waits,
-    /// It has a processor, or waits for one.
+    /// Running, or waiting for a CPU.
     Computes,
-    /// It waits for a disk, or is stopped: that may pass, and nothing here can help.
+    /// Waiting for a disk, or stopped. This may pass, and exiting would not help.
     Held,
 }
 
-/// What a look says.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Tasks are run.
+    /// Tasks are running.
     Runs,
-    /// Not all of them, for the moment.
+    /// Some tasks are delayed.
     Late,
-    /// None are, or not all of them, for good; in words that follow “this process”.
+    /// Some or all tasks are permanently stuck. The text completes a sentence that starts with "this process".
     Frozen(String),
 }
 
 #[derive(Debug, Default)]
 struct Worker {
     turn: Turn,
-    /// Looks at which it waited within the same task, without a break.
+    /// Consecutive checks at which the thread slept inside the same task.
     waited: u32,
-    /// Looks at which it computed within the same task.
+    /// Checks at which the thread was running inside the same task.
     computed: u32,
 }
 
-/// Remembers the looks before.
+/// Keeps the history of earlier checks.
 #[derive(Debug)]
 pub(super) struct Judge {
     frozen: u32,
@@ -53,12 +53,12 @@ pub(super) struct Judge {
 }
 
 impl Judge {
-    /// So many looks may find the runtime frozen, or a thread of it computing.
+    /// `frozen` and `computing` are the numbers of checks after which a blocked or a busy thread counts as stuck.
     pub(super) fn new(frozen: u32, computing: u32) -> Self {
         Self { frozen, computing, beats: 0, silent: 0, workers: Vec::new() }
     }
 
-    /// Judges by how often the task woke up so far, how far each thread has come, and what `doing` says of one.
+    /// Runs one check, given the heartbeat count, each worker's progress and each worker's kernel state.
     pub(super) fn look(&mut self, beats: u64, turns: &[Turn], doing: impl Fn(usize) -> Doing) -> Verdict {
         self.workers.resize_with(turns.len(), Worker::default);
         for (number, (worker, turn)) in self.workers.iter_mut().zip(turns).enumerate() {
@@ -75,7 +75,7 @@ impl Judge {
         if self.beats != beats {
             (self.beats, self.silent) = (beats, 0);
         } else if !(0..turns.len()).any(|number| doing(number) == Doing::Computes) {
-            // A thread that computes, or waits for a processor that others have, may yet come to it.
+            // A thread that is running or waiting for a CPU may still reach the heartbeat task.
             self.silent += 1;
         }
         self.verdict()
@@ -85,13 +85,13 @@ impl Judge {
         let found = |is_it: &dyn Fn(&Worker) -> bool| self.workers.iter().position(is_it);
         if let Some(number) = found(&|worker| worker.waited >= self.frozen) {
             return Verdict::Frozen(format!(
-                "is frozen: thread {number} of its runtime waits within a task for a lock that nobody lets go, or for \
-                 something else that does not come"
+                "is frozen: thread {number} of its runtime is blocked inside a task, on a lock that is never released or \
+                an event that never happens"
             ));
         }
         if let Some(number) = found(&|worker| worker.computed >= self.computing) {
             return Verdict::Frozen(format!(
-                "is frozen: thread {number} of its runtime does not come to the end of a task"
+                "is frozen: thread {number} of its runtime is stuck in a task that never yields"
             ));
         }
         if self.silent >= self.frozen {
@@ -109,7 +109,7 @@ mod tests {
     const IDLE: Turn = Turn { parks: 1, busy: Duration::ZERO };
     const WITHIN: Turn = Turn { parks: 2, busy: Duration::ZERO };
 
-    /// The look at which two threads are found frozen of which the first is within a task, if it is within a hundred.
+    /// The first of 100 checks at which a runtime with two workers is found frozen.
     fn frozen_at(beats: bool, turns: impl Fn(u32) -> [Turn; 2], doing: impl Fn(u32) -> Doing) -> Option<u32> {
         let mut judge = Judge::new(20, 60);
         (1..=100).find(|look| {
@@ -126,7 +126,7 @@ mod tests {
         assert_eq!(
             frozen_at(true, busy, |_| Doing::Waits),
             None,
-            "one that never sleeps comes to the end of its tasks"
+            "a busy thread is still finishing tasks"
         );
     }
 
@@ -140,9 +140,9 @@ mod tests {
         assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Computes), Some(61));
         assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| Doing::Computes), Some(61));
         assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Held), None);
-        assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| Doing::Held), Some(20), "but not where nothing runs");
+        assert_eq!(frozen_at(false, |_| [WITHIN, WITHIN], |_| Doing::Held), Some(20), "unless no task runs at all");
         let by_turns = |look| if look % 10 == 0 { Doing::Computes } else { Doing::Waits };
-        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], by_turns), None, "it goes on, slowly");
+        assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], by_turns), None, "slow progress is not a freeze");
     }
 
     #[test]
@@ -152,3 +152,5 @@ mod tests {
         assert_eq!([look(1), look(1), look(1), look(2)], [Verdict::Runs, Verdict::Runs, Verdict::Late, Verdict::Runs]);
     }
 }
+
+//~ Turn>WorkerProgress Doing>ThreadState Waits>Sleeping Computes>Running Held>Suspended Runs>Healthy Judge>FreezeDetector judge>detector look>check silent>missed_beats who_computes_has_more_time_and_who_waits_for_a_disk_has_all_of_it>busy_thread_gets_longer_and_disk_wait_is_unlimited a_moment_is_late_and_no_more>short_delay_is_only_late a_runtime_that_does_not_serve_time_is_frozen_though_its_threads_sleep>runtime_without_heartbeats_is_frozen

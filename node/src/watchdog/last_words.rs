@@ -1,4 +1,4 @@
-//! What a process says and does when it is ended.
+//! Closes all connections and prints a final message before a forced exit.
 
 use std::{
     fs, io,
@@ -12,13 +12,13 @@ use rustix::{
     process::{PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open},
 };
 
-/// How long it may take.
+/// Timeout for both steps.
 const LIMIT: Duration = Duration::from_millis(500);
 
-/// Standard input, output and error.
+/// The highest descriptor of standard input, output and error.
 const STANDARD: i32 = 2;
 
-/// A thread that waits for the moment: whoever reads the log may be what is stuck, and a new thread may not be had then.
+/// A thread started in advance. Writing to the log may block, and spawning a thread may be impossible by then.
 pub(super) struct LastWords {
     words: SyncSender<String>,
     said: Receiver<()>,
@@ -30,14 +30,14 @@ impl LastWords {
         thread::Builder::new().name("last-words".into()).spawn(move || {
             let Ok(words) = to_say.recv() else { return };
             hang_up();
-            // Past the lock of Rust's own, which somebody may hold. Who does not hear it cannot be told otherwise.
+            // Bypass the standard library's lock, which a stuck thread may hold. A failure cannot be reported anywhere.
             let _written = rustix::io::write(io::stderr(), words.as_bytes());
             let _told = done.send(());
         })?;
         Ok(Self { words, said })
     }
 
-    /// Says it, as far as that is possible in time.
+    /// Closes the connections and prints the message, waiting at most for the timeout.
     pub(super) fn say(&self, words: String) {
         if self.words.try_send(words).is_ok() {
             let _said = self.said.recv_timeout(LIMIT);
@@ -45,8 +45,8 @@ impl LastWords {
     }
 }
 
-/// Ends all connections. The kernel does so as well when a process is gone; but one of whose threads waits for a disk that does
-/// not answer goes only when that does, and encoders and players would wait with it.
+/// Shuts down all connections. The kernel does this at exit too, but a thread blocked on a hung disk delays the exit,
+/// and encoders and players would wait with it.
 fn hang_up() {
     let (Ok(me), Ok(open)) = (pidfd_open(getpid(), PidfdFlags::empty()), fs::read_dir("/proc/self/fd")) else { return };
     for file in open.flatten() {
@@ -55,13 +55,15 @@ fn hang_up() {
         if is_socket
             && number > STANDARD
             && let Ok(socket) = pidfd_getfd(&me, number, PidfdGetfdFlags::empty())
-            // The runtime has one of its own, and panics when it ends.
+            // The runtime has an internal Unix socket and panics if it closes.
             && getsockname(&socket).is_ok_and(|at| at.address_family() != AddressFamily::UNIX)
-            // systemd's ports would stay shut for the next process.
+            // Shutting down systemd's listening sockets would break them for the next process.
             && (std::env::var_os("LISTEN_FDS").is_none() || rustix::net::getpeername(&socket).is_ok())
         {
-            // One that was not connected has nobody to tell.
+            // This fails harmlessly for an unconnected socket.
             let _told = shutdown(&socket, Shutdown::Both);
         }
     }
 }
+
+//~ LIMIT>TIMEOUT LastWords>ExitReporter words>message to_say>messages said>finished say>report hang_up>close_connections _told>_result _said>_finished

@@ -1,12 +1,12 @@
-//! A thread that is no task: it looks whether the runtime still runs tasks, and ends the process where it does not.
+//! A thread outside the runtime that exits the process when the runtime stops running tasks.
 //!
-//! What a frozen process holds is held for good: its sources go on sending, its listeners wait, its ports are open. One that
-//! has ended is missed at once, and is started again. The same thread sees to it that ending does not take for ever either
-//! ([`Ending`]), and tells systemd's watchdog that all is well, for as long as it is.
+//! A frozen process keeps its ports open, so its sources and listeners wait forever. A process that exits is noticed at
+//! once and restarted. The same thread enforces the shutdown deadline ([`Ending`]) and pings systemd's watchdog while
+//! the runtime is healthy.
 //!
-//! A lock that nobody lets go blocks the runtime's threads one after the other; while one is left, some things go on. So each
-//! of them is looked at, besides a task that wakes up several times a second, for which IO and time must be served. Looks are
-//! counted, and not time: while the process is stopped, or the machine sleeps, nobody looks.
+//! A deadlock blocks the workers one by one, and some tasks still run while one worker is left. So the watchdog checks
+//! every worker. It also checks a heartbeat task, which needs the IO and timer drivers. It counts checks instead of
+//! time, so that a stopped process or a suspended machine is not mistaken for a freeze.
 
 mod ending;
 mod judge;
@@ -34,30 +34,29 @@ use self::{
 };
 use crate::notify;
 
-/// The runtime ran no tasks any more, or the process did not end in time: systemd starts it again (`EX_TEMPFAIL`).
+/// The runtime froze or the shutdown timed out (`EX_TEMPFAIL`). systemd restarts the process.
 pub const EXIT_FROZEN: u8 = 75;
 
-/// How often it is looked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// How often the task wakes up: between two looks at least once.
+/// Interval of the heartbeat task, which must run at least once between two checks.
 const BEAT_EVERY: Duration = Duration::from_millis(200);
 
-/// How patient the watchdog is.
+/// The watchdog's timeouts.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// How long the runtime may run no task, or one of its threads wait within one.
+    /// How long the runtime may run no task, or a worker may sleep inside one task.
     pub frozen: Duration,
-    /// How long one of its threads may compute within one task.
+    /// How long a worker may compute inside one task.
     pub computing: Duration,
-    /// How long ending may take.
+    /// How long the shutdown may take.
     pub ending: Duration,
 }
 
 impl Patience {
-    /// Ten seconds are longer than anything that is meant to happen within a task, which takes milliseconds. What computes for
-    /// a minute does so for ever. Ending takes at most thirteen seconds by its own limits; with a look and last words the
-    /// process is gone within fifteen.
+    /// A task normally runs for milliseconds, so ten seconds blocked or a minute of computing means that it is stuck.
+    /// The shutdown's own timeouts add up to 13 seconds. With one more check and the final message, the process is gone
+    /// within 15.
     pub const USUAL: Self = Self {
         frozen: Duration::from_secs(10),
         computing: Duration::from_secs(60),
@@ -65,10 +64,10 @@ impl Patience {
     };
 }
 
-/// A runtime that is watched, and the way to say that the process ends.
+/// Builds a runtime monitored by the watchdog, and the handle that starts the shutdown deadline.
 ///
 /// # Errors
-/// The system's: there are no more threads.
+/// A thread cannot be spawned.
 pub fn runtime(patience: Patience) -> io::Result<(Runtime, Ending)> {
     let (threads, ending, beats) = (Threads::default(), Ending::default(), Arc::<AtomicU64>::default());
     let noted = threads.clone();
@@ -83,7 +82,7 @@ pub fn runtime(patience: Patience) -> io::Result<(Runtime, Ending)> {
         patience,
         fed_every: sd_notify::watchdog_enabled().map(|limit| limit / 4),
     };
-    // It has no reason to panic; if it does, that must not be the end of it.
+    // The watchdog should never panic, but it must keep running if it does.
     let watch = move || while std::panic::catch_unwind(AssertUnwindSafe(|| watchdog.watch())).is_err() {};
     thread::Builder::new().name("watchdog".into()).spawn(watch)?;
     Ok((runtime, ending))
@@ -96,7 +95,7 @@ async fn beat(beats: Arc<AtomicU64>) {
     }
 }
 
-/// Waits for nothing but its own clock: whatever else there is may be stuck, the log included.
+/// Blocks only on its own timer, because anything else may be stuck, including the log.
 struct Watchdog {
     beats: Arc<AtomicU64>,
     runtime: RuntimeMetrics,
@@ -104,12 +103,12 @@ struct Watchdog {
     ending: Ending,
     last_words: LastWords,
     patience: Patience,
-    /// How often systemd wants to hear, if it does.
+    /// How often to ping systemd's watchdog, if that is enabled.
     fed_every: Option<Duration>,
 }
 
 impl Watchdog {
-    /// Looks until the process ends.
+    /// Runs checks until the process exits.
     fn watch(&mut self) {
         let looks = |limit: Duration| u32::try_from(limit.as_millis() / LOOK_EVERY.as_millis()).unwrap_or(u32::MAX);
         let mut judge = Judge::new(looks(self.patience.frozen), looks(self.patience.computing));
@@ -119,7 +118,7 @@ impl Watchdog {
             if let Some(code) = self.ending.code() {
                 let since = *ends_since.get_or_insert_with(Instant::now);
                 if since.elapsed() >= self.patience.ending {
-                    self.end(code, "was to end, and something keeps it from that");
+                    self.end(code, "did not shut down in time");
                 }
                 continue;
             }
@@ -133,14 +132,14 @@ impl Watchdog {
                     }
                 }
                 Verdict::Late => {}
-                // Somebody has found it first, and looks at it with a debugger.
+                // A debugger is attached, so leave the process for inspection.
                 Verdict::Frozen(_) if threads::are_traced() => {}
                 Verdict::Frozen(why) => self.end(EXIT_FROZEN, &why),
             }
         }
     }
 
-    /// How far each thread of the runtime has come.
+    /// Samples each worker's progress.
     fn turns(&self) -> Vec<Turn> {
         let turn = |worker| Turn {
             parks: self.runtime.worker_park_unpark_count(worker),
@@ -152,11 +151,13 @@ impl Watchdog {
     fn end(&self, code: u8, why: &str) -> ! {
         let (tasks, queued) = (self.runtime.num_alive_tasks(), self.runtime.global_queue_depth());
         self.last_words.say(format!(
-            "autoradio-node: this process {why}; it ends with code {code}, and may be started again. {tasks} tasks, \
+            "autoradio-node: this process {why}; it exits with code {code} and can be restarted. {tasks} tasks, \
              {queued} of them queued; its threads, and what each waits for in the kernel:\n{}",
             self.threads.describe()
         ));
-        // Nothing is asked to tidy up: it would wait for what is stuck.
+        // Skip all cleanup, which could block on whatever is stuck.
         signal_hook::low_level::exit(code.into())
     }
 }
+
+//~ LOOK_EVERY>CHECK_INTERVAL BEAT_EVERY>HEARTBEAT_INTERVAL Patience>Timeouts patience>timeouts USUAL>DEFAULT last_words>exit_reporter fed_every>ping_interval fed>last_ping hungry>is_due looks>checks judge#2>detector

@@ -1,4 +1,4 @@
-//! What the kernel says of this process' threads. Nothing here waits for one of them.
+//! Reads the state of this process's threads from `/proc`, without waiting for any of them.
 
 use std::{
     cell::Cell,
@@ -13,23 +13,23 @@ use std::{
 
 use super::judge::Doing;
 
-/// Threads that are described at most: the runtime's, the store's, and some that wait for a disk.
+/// Maximum threads listed: enough for the runtime's, the store's and some that wait for a disk.
 const DESCRIBED_MAX: usize = 64;
 
-/// Which of the system's threads are the runtime's, by the runtime's numbers. Clones are one.
+/// Maps the runtime's worker indices to kernel thread ids. Clones share the map.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Threads(Arc<Mutex<BTreeMap<usize, String>>>);
 
-/// How often a number went to another thread, which `block_in_place` brings about.
+/// How often a worker has moved to another thread, which `block_in_place` causes.
 static MOVES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The number that this thread was last noted under, and [`MOVES`] at that time.
+    /// The worker index that this thread last registered, and [`MOVES`] at that time.
     static NOTED: Cell<Option<(usize, u64)>> = const { Cell::new(None) };
 }
 
 impl Threads {
-    /// Notes the thread that calls, if it is one of the runtime's.
+    /// Registers the calling thread, if it is a runtime worker.
     pub(super) fn note_this(&self) {
         let Some(number) = tokio::runtime::worker_index() else { return };
         let now = Some((number, MOVES.load(Ordering::Relaxed)));
@@ -44,8 +44,8 @@ impl Threads {
         }
     }
 
-    /// What one of the runtime's threads does. One is known from its first sleep on; before that it is one of those that are not
-    /// known, and does whatever the liveliest of them does.
+    /// The state of a worker. A worker is registered when it first parks. Until then, it gets the most active state
+    /// among the unregistered threads.
     pub(super) fn doing(&self, number: usize) -> Doing {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let states = match known.get(&number) {
@@ -69,14 +69,14 @@ impl Threads {
             let id = thread.file_name().to_string_lossy().into_owned();
             let read = |name: &str| fs::read_to_string(thread.path().join(name)).unwrap_or_default();
             let (name, waits_in, state) = (read("comm"), read("wchan"), state(&id).unwrap_or('?'));
-            // Writing to a text cannot fail.
+            // Writing to a `String` cannot fail.
             let _written = writeln!(text, "  {id} {} {state} {waits_in}", name.trim_end());
         }
         text
     }
 }
 
-/// The states of the runtime's threads but those that are known. The ones that wait for disks have the same name.
+/// The states of the runtime's unregistered threads. Blocking-pool threads have the same name and are included.
 fn others(known: &BTreeMap<usize, String>) -> Vec<Option<char>> {
     let Ok(threads) = fs::read_dir("/proc/self/task") else { return Vec::new() };
     let ids = threads.flatten().map(|thread| thread.file_name().to_string_lossy().into_owned());
@@ -87,7 +87,7 @@ fn others(known: &BTreeMap<usize, String>) -> Vec<Option<char>> {
     ids.filter(is_the_runtimes).map(|id| state(&id)).collect()
 }
 
-/// A thread's state, as a letter (proc(5)): it stands behind the name, which may have anything in it.
+/// A thread's state letter (proc(5)). It follows the thread's name, which may contain any character.
 fn state(id: &str) -> Option<char> {
     let stat = fs::read_to_string(format!("/proc/self/task/{id}/stat")).ok()?;
     stat.rsplit_once(") ")?.1.chars().next()
@@ -133,7 +133,7 @@ mod tests {
         runtime.block_on(task).unwrap();
     }
 
-    /// A thread that computed before it had ever slept was taken to wait for a lock, and its process was ended.
+    /// Regression: a busy thread that had never parked was mistaken for a blocked one, and the process was killed.
     #[test]
     fn a_thread_that_never_slept_is_seen_to_compute_and_to_wait() {
         let (threads, ends) = (Threads::default(), Arc::new(AtomicBool::new(false)));
@@ -143,7 +143,7 @@ mod tests {
         let seen = |wanted| {
             let began = Instant::now();
             while threads.doing(0) != wanted {
-                assert!(began.elapsed() < Duration::from_secs(30), "it is not seen");
+                assert!(began.elapsed() < Duration::from_secs(30), "the expected state was not observed");
                 thread::yield_now();
             }
         };
@@ -153,3 +153,5 @@ mod tests {
         seen(Doing::Waits);
     }
 }
+
+//~ note_this>register_current NOTED>REGISTERED

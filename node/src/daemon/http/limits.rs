@@ -1,43 +1,43 @@
-//! Bounds of a port, each with its reason.
+//! Limits and timeouts of the client port and the admin socket.
 
 use std::time::Duration;
 
-/// What a port bears. Tests set smaller ones.
+/// The limits of one port. Tests use smaller ones.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::daemon) struct Limits {
-    /// Connections at a time, of all listeners together.
+    /// Concurrent connections, over all listeners.
     pub(in crate::daemon) connections: usize,
-    /// Of these, from one address, or one IPv6 site.
+    /// Concurrent connections from one address or one IPv6 site.
     pub(in crate::daemon) connections_per_address: usize,
-    /// Streams (requests under way) of one h2 connection: more wait in the client.
+    /// Concurrent streams on one HTTP/2 connection. Further requests wait in the client.
     pub(in crate::daemon) streams: u32,
-    /// Requests under way of all connections together.
+    /// Requests in flight, over all connections.
     pub(in crate::daemon) requests: usize,
-    /// What clients have sent in requests that are under way, in bytes; but for those who go on sending.
+    /// Total body bytes of the requests in flight. Client-streaming requests are not counted.
     pub(in crate::daemon) sent: usize,
-    /// How long a client may take to say its first word, and over TLS' handshake.
+    /// Timeout for a connection's first byte and its TLS handshake.
     pub(in crate::daemon) first_word: Duration,
-    /// How long a request may take to arrive whole, unless its client goes on sending.
+    /// Timeout for receiving a complete request. It does not apply to client-streaming requests.
     pub(in crate::daemon) arrival: Duration,
-    /// How long a piece of an answer may wait for a client to take it.
+    /// How long a response chunk may stay unread.
     pub(in crate::daemon) untaken: Duration,
-    /// A connection without a request for so long is ended.
+    /// A connection without a request is closed after this time.
     pub(in crate::daemon) idle: Duration,
-    /// How long a connection lives that came when all places were taken.
+    /// Lifetime of an overflow connection, which is accepted when all regular slots are taken.
     pub(in crate::daemon) brief: Duration,
 }
 
 impl Limits {
     /// - 2,048 connections: a client library needs one; each costs a descriptor and some ten kilobytes.
-    /// - Half of these from one address: a benchmark, or a host of many services, must not lock out the others.
+    /// - Half of them per address: a benchmark or a host with many services must not lock out other clients.
     /// - 1,024 streams: etcd's gRPC allowed 250 for years, while a thousand watches in a process are not unheard of.
-    /// - 16,384 requests under way: nearly all are streams of watches, each a task of some kilobytes.
-    /// - 256 MiB of requests: 170 of the largest. A thousand on each connection would be more than a node has.
-    /// - Ten seconds: three round trips to the other side of the world, some of them lost.
-    /// - Half a minute: the largest request over a line of 400 kbit/s.
-    /// - A minute: 400 kilobytes, which may be on their way at once, over a line of 50 kbit/s.
-    /// - Ten minutes: twice what proxies give; a client library connects again without a word.
-    /// - Ten seconds again: a change without a majority is given up after five.
+    /// - 16,384 requests in flight: nearly all are watch streams, each a task of a few kilobytes.
+    /// - 256 MiB of request bodies: 170 of the largest. A thousand per connection would exceed a node's memory.
+    /// - 10 s for the first byte: three intercontinental round trips, with some packet loss.
+    /// - 30 s per request: the largest request at 400 kbit/s.
+    /// - 60 s per unread chunk: the 400 kB that may be in transit, at 50 kbit/s.
+    /// - 10 min idle: twice the usual proxy timeout. Client libraries reconnect transparently.
+    /// - 10 s per overflow connection: a write without a majority fails after five.
     pub(in crate::daemon) const USUAL: Self = Self {
         connections: 2_048,
         connections_per_address: 1_024,
@@ -51,31 +51,32 @@ impl Limits {
         brief: Duration::from_secs(10),
     };
 
-    /// The usual ones, with places for so many connections.
+    /// The default limits with a different number of connections.
     pub(in crate::daemon) fn with_places(connections: usize) -> Self {
         Self { connections, connections_per_address: connections.div_ceil(2), ..Self::USUAL }
     }
 }
 
-/// A silent connection is probed after this, and given up after as long again.
+/// An idle connection is pinged after this time, and closed if no reply arrives within the same time.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// A client that takes nothing of an answer for so long is given up, too.
+/// TCP user timeout: the connection is closed if the client accepts no data for this long.
 pub(super) const UNTAKEN_MAX: Duration = Duration::from_secs(30);
 
-/// How long a client may take over a request's head.
+/// Timeout for receiving a request's headers.
 pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long requests under way are given when the node stops, or when a connection's time is up.
+/// Grace period for requests in flight when the node stops or a connection's lifetime ends.
 pub(super) const DRAIN: Duration = Duration::from_secs(2);
 
-/// How long a connection that gives way is given to say so. Others wait for its place.
+/// Grace period for an evicted connection. It is short, because another client is waiting for the slot.
 pub(super) const FAREWELL: Duration = Duration::from_millis(20);
 
-/// Connections at a time that are served briefly, beyond those that have a place: for `/health`, radioctl and etcdctl.
+/// Overflow connections allowed beyond the regular limit, so that `/health`, radioctl and etcdctl still work.
 pub(super) const BRIEF_MAX: usize = 64;
 
-/// So many requests under way each connection can always have: a watch, a keep-alive, and two short ones. Whoever has more
-/// gets another only while there are so many for all connections, so that however many take all they can, the next one
-/// finds room.
+/// Requests in flight reserved for every connection: a watch, a keep-alive and two short requests. A connection gets
+/// more only while the reserve of all connections stays free, so greedy clients cannot starve a new one.
 pub(super) const FEW: usize = 4;
+
+//~ sent>request_bytes first_word>handshake_timeout arrival>request_timeout untaken>unread_timeout brief>overflow_lifetime USUAL>DEFAULT with_places>with_connections UNTAKEN_MAX>TCP_USER_TIMEOUT FAREWELL>EVICTION_GRACE BRIEF_MAX>OVERFLOW_MAX FEW>RESERVED_REQUESTS

@@ -1,4 +1,4 @@
-//! Serves a router, HTTP/1.1 and h2 alike, on TCP (with TLS or without) or Unix listeners, within bounds.
+//! Serves a router over HTTP/1.1 and HTTP/2 on TCP, TLS or Unix listeners, with connection and request limits.
 
 mod limits;
 mod overload;
@@ -35,12 +35,12 @@ use self::{
 };
 use super::etcdctl_authority::Mended;
 
-/// Serves `router` on one listener until `stop`, within bounds.
+/// Serves `router` on one listener until `stop` is cancelled.
 pub(super) async fn serve(listener: &Listener, router: Router, limits: Limits, stop: CancellationToken) {
     Port::new(router, limits, stop).serve(listener).await;
 }
 
-/// A router that is served on several listeners, within bounds that they share. Cheap to clone.
+/// A router served on several listeners that share one set of limits. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Port {
     inner: Arc<Inner>,
@@ -51,7 +51,7 @@ struct Inner {
     limits: Limits,
     http: Builder<TokioExecutor>,
     door: ConnectionLimits,
-    /// For those who come when all places are taken.
+    /// Limits the overflow connections, accepted when all regular slots are taken.
     brief: ConnectionLimits,
     full: Seldom,
     requests: Arc<Requests>,
@@ -80,7 +80,7 @@ impl Port {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Accepts on one listener until the node stops, then lets requests under way end for a moment.
+    /// Accepts connections until the node stops, then gives requests in flight a short grace period.
     pub(super) async fn serve(&self, listener: &Listener) {
         let (connections, stop) = (TaskTracker::new(), self.inner.stop.clone());
         let mut accepting = Accepting::new("etcd's clients and radioctl");
@@ -99,8 +99,9 @@ impl Port {
         connections.wait().await;
     }
 
-    /// A place, and how long it is for. Where all are taken by connections at work, `/health`, radioctl and etcdctl still
-    /// get in: whoever comes then is served for a few seconds, and what takes longer is broken off and begins elsewhere.
+    /// Returns a permit and, for an overflow connection, its lifetime. When all slots are busy, a new connection is
+    /// served for a few seconds. That is enough for `/health`, radioctl and etcdctl. Longer requests are cut off and
+    /// retry on another node.
     async fn admit(&self, from: Option<IpAddr>) -> Option<(Guest, Option<Duration>)> {
         let full = match self.inner.door.enter(from).await {
             Ok(guest) => return Some((guest, None)),
@@ -108,7 +109,7 @@ impl Port {
         };
         let life = self.inner.limits.brief;
         if self.inner.full.is_due() {
-            tracing::warn!(?from, "clients' connections: {full}; those that come now are served for {life:?} each");
+            tracing::warn!(?from, "client connections: {full}; new connections are closed after {life:?}");
         }
         self.inner.brief.enter(from).await.ok().map(|guest| (guest, Some(life)))
     }
@@ -124,23 +125,23 @@ impl Port {
         }
     }
 
-    /// Waits for the first word, and for the end of TLS' handshake.
+    /// Waits for the first byte, or for the TLS handshake to finish.
     async fn open(&self, arrived: Arrived) -> Option<Opened> {
         let address = arrived.address();
         match timeout(self.inner.limits.first_word, arrived.open()).await {
             Ok(Ok(opened)) => Some(opened),
             Ok(Err(reason)) => {
-                tracing::debug!(?address, "a client's connection did not begin: {reason}");
+                tracing::debug!(?address, "cannot set up a client connection: {reason}");
                 None
             }
             Err(_) => {
-                tracing::debug!(?address, "a client said nothing, or took too long over TLS' handshake");
+                tracing::debug!(?address, "timed out waiting for a client's first byte or TLS handshake");
                 None
             }
         }
     }
 
-    /// Serves a connection until it ends, has nothing to do for too long, has to give way, or the node stops.
+    /// Serves a connection until it closes, times out or is evicted, or the node stops.
     async fn talk(&self, opened: Opened, guest: Arc<Guest>, life: Option<Duration>) {
         let (untaken, limits) = (Arc::<Untaken>::default(), &self.inner.limits);
         let bounds = (guest.clone(), self.inner.requests.clone(), untaken.clone());
@@ -170,10 +171,12 @@ impl Port {
             }
         };
         if let Err(error) = ended {
-            tracing::debug!(error, "a client's connection broke off");
+            tracing::debug!(error, "a client connection failed");
         }
     }
 }
 
 #[cfg(test)]
 mod tests;
+
+//~ door>limiter brief>overflow guest>permit attend>handle talk>serve_opened arrived>incoming untaken>unread visit>service farewell>grace

@@ -1,4 +1,4 @@
-//! What a client is told whose request finds no place.
+//! The response to a request that exceeds a limit.
 
 use axum::{
     http::{HeaderValue, Request, StatusCode, header},
@@ -7,7 +7,8 @@ use axum::{
 
 use super::{super::request_filter::is_grpc, request_limits::TooMany};
 
-/// 503, or gRPC's `ResourceExhausted`; `Unavailable` where it is to be asked again at once.
+/// Returns 503, or `ResourceExhausted` for gRPC. An evicted gRPC connection gets `Unavailable`, so the client retries
+/// at once.
 pub(super) fn answer<B>(request: &Request<B>, reason: &TooMany) -> Response {
     if is_grpc(request.headers()) {
         let status = match reason {
@@ -20,3 +21,5 @@ pub(super) fn answer<B>(request: &Request<B>, reason: &TooMany) -> Response {
     response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("10"));
     response
 }
+
+//~ answer>rejection

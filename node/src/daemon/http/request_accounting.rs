@@ -1,4 +1,4 @@
-//! One connection's requests on their way to the router: counted, and marked with who asks.
+//! Counts each request against the limits and attaches the caller's identity before routing it.
 
 use std::{
     convert::Infallible,
@@ -25,7 +25,7 @@ use super::{
     unread_answers::{PIECE_BYTES, Untaken},
 };
 
-/// A connection's way to the router.
+/// The hyper service of one connection.
 pub(super) struct Visit {
     router: Router,
     address: Option<PeerAddress>,
@@ -35,7 +35,7 @@ pub(super) struct Visit {
     guest: Arc<Guest>,
     requests: Arc<Requests>,
     untaken: Arc<Untaken>,
-    /// How long a request may take to arrive.
+    /// Timeout for receiving a complete request.
     arrival: Duration,
 }
 
@@ -88,10 +88,11 @@ impl hyper::service::Service<Request<Incoming>> for Visit {
     }
 }
 
-/// An answer's body, which is sent in pieces; its request ends when they are sent.
+/// A response body sent in chunks. The request stays in flight until all chunks are sent.
 pub(super) struct Counted {
     body: Body,
-    /// `None` where nothing is watched: who watches or observes may read when he likes, and what waits for him is bounded.
+    /// `None` for streaming responses such as watches. Their clients may read at any pace, and their queues are
+    /// bounded.
     watched: Option<(Arc<Untaken>, Arc<UnderWay>)>,
     rest: Bytes,
     _held: (Option<Arc<UnderWay>>, Option<UntilTaken>),
@@ -150,3 +151,5 @@ impl HttpBody for Counted {
         hint
     }
 }
+
+//~ Visit>ConnectionService Counted>TrackedBody guest>permit under_way>in_flight untaken>unread arrival>request_timeout piece>chunk answer>response

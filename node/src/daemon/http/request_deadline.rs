@@ -1,4 +1,4 @@
-//! Requests have to arrive: one that is sent a byte an hour, or never whole, would have its place for ever.
+//! A deadline for request bodies. Without it, a slow or incomplete request would hold its slot forever.
 
 use std::{
     pin::Pin,
@@ -13,20 +13,20 @@ use tower::BoxError;
 
 use super::request_limits::UnderWay;
 
-/// What the paths of those end in who go on sending: watches, keep-alives and reflection, by gRPC and by JSON; and a backup, by
+/// Path suffixes of client-streaming requests: watches, keep-alives and reflection (gRPC and JSON), and a restore on
 /// the admin socket.
 const OPEN_ENDED: [&str; 6] =
     ["/Watch", "/LeaseKeepAlive", "/ServerReflectionInfo", "/watch", "/keepalive", "/Restore"];
 
-/// Who is answered for as long as he likes, besides: he who observes an election, or follows events.
+/// Path suffixes of the other requests with unbounded responses: election observers and event subscribers.
 const ANSWERED_ON: [&str; 3] = ["/Observe", "/observe", "/Events"];
 
-/// A request's body, which has to be whole in time, and counts until it is answered.
+/// A request body that must arrive before a deadline. Its bytes count against the limit until the response is sent.
 pub(super) struct Arriving {
     body: Incoming,
     under_way: Arc<UnderWay>,
     limit: Option<Duration>,
-    /// From when on it is waited for.
+    /// Started when the body is first pending.
     time: Option<Pin<Box<Sleep>>>,
 }
 
@@ -41,7 +41,7 @@ fn is_open_ended(path: &str) -> bool {
     OPEN_ENDED.iter().any(|end| path.ends_with(end))
 }
 
-/// Whether a client may take the answers when he likes.
+/// Whether the response is a stream that the client may read at any pace.
 pub(super) fn is_answered_on(path: &str) -> bool {
     is_open_ended(path) || ANSWERED_ON.iter().any(|end| path.ends_with(end))
 }
@@ -57,14 +57,14 @@ impl Body for Arriving {
                 && let Some(data) = frame.data_ref()
                 && let Err(reason) = self.under_way.sent(data.len())
             {
-                // gRPC's services find this status in it.
+                // tonic extracts this status from the error.
                 return Poll::Ready(Some(Err(tonic::Status::resource_exhausted(reason.to_string()).into())));
             }
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
         let Some(limit) = self.limit else { return Poll::Pending };
         let time = self.time.get_or_insert_with(|| Box::pin(sleep(limit)));
-        time.as_mut().poll(cx).map(|()| Some(Err(format!("the request was not whole within {limit:?}").into())))
+        time.as_mut().poll(cx).map(|()| Some(Err(format!("the request was not received within {limit:?}").into())))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -94,3 +94,5 @@ mod tests {
         assert!(!is_open_ended("/v3/kv/put") && !is_open_ended("/etcdserverpb.KV/Put"));
     }
 }
+
+//~ ANSWERED_ON>STREAMING_RESPONSES Arriving>DeadlineBody is_answered_on>has_streaming_response under_way>in_flight those_who_go_on_sending_are_known>all_client_streaming_methods_are_listed

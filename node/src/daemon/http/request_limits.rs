@@ -1,4 +1,4 @@
-//! Requests under way of all connections of a port, which are bounded.
+//! Limits the requests in flight over all connections of a port.
 
 use std::sync::{
     Arc,
@@ -9,28 +9,28 @@ use autoradio_runtime::connection_limits::{Guest, Work};
 
 use super::limits::{BRIEF_MAX, FEW, Limits};
 
-/// Requests under way of a port.
+/// Counts a port's requests in flight and their bytes.
 #[derive(Debug)]
 pub(super) struct Requests {
     most: usize,
-    /// Free places that are kept for connections with few requests.
+    /// Slots reserved for connections that have few requests.
     kept: usize,
     open: AtomicUsize,
     most_sent: usize,
     sent: AtomicUsize,
 }
 
-/// Why a request is not served.
+/// Why a request was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum TooMany {
-    #[error("etcdserver: too many requests ({0} are under way on this node); use another node")]
+    #[error("etcdserver: too many requests ({0} in flight on this node); use another node")]
     Here(usize),
-    #[error("etcdserver: too many requests ({0} are under way on this connection); end some, or use another node")]
+    #[error("etcdserver: too many requests ({0} in flight on this connection); close some, or use another node")]
     OnConnection(usize),
-    #[error("etcdserver: too many requests ({0} bytes of them are under way on this node); use another node")]
+    #[error("etcdserver: too many requests ({0} request bytes in flight on this node); use another node")]
     Sent(usize),
-    /// The connection has to give way.
-    #[error("this connection ends, since others have more need of its place; connect again")]
+    /// The connection is being evicted.
+    #[error("this connection is closing to make room for other clients; reconnect")]
     Ends,
 }
 
@@ -41,7 +41,7 @@ impl Requests {
         Self { most: limits.requests, kept, open: none(), most_sent: limits.sent, sent: none() }
     }
 
-    /// Counts a request in, unless there are too many, or too many of this connection.
+    /// Admits a request, unless the port or this connection has too many in flight.
     pub(super) fn begin(self: &Arc<Self>, guest: &Guest) -> Result<UnderWay, TooMany> {
         let work = guest.work().ok_or(TooMany::Ends)?;
         let one_more = |open: usize| (open < self.most).then_some(open + 1);
@@ -55,7 +55,7 @@ impl Requests {
     }
 }
 
-/// A request, until it is dropped.
+/// Counts as one request in flight until dropped.
 #[derive(Debug)]
 pub(super) struct UnderWay {
     requests: Arc<Requests>,
@@ -64,7 +64,7 @@ pub(super) struct UnderWay {
 }
 
 impl UnderWay {
-    /// Its client has sent so many bytes more, which are kept until it is answered.
+    /// Counts received body bytes. They stay counted until the response is sent.
     pub(super) fn sent(&self, bytes: usize) -> Result<(), TooMany> {
         self.sent.fetch_add(bytes, Relaxed);
         let all = self.requests.sent.fetch_add(bytes, Relaxed) + bytes;
@@ -94,12 +94,12 @@ mod tests {
         let (door, requests) = (ConnectionLimits::new(limits.connections), Arc::new(Requests::new(&limits)));
         let (mut guests, mut under_way) = (Vec::new(), Vec::new());
         for _ in 0..limits.connections {
-            let guest = door.enter(None).await.expect("there is a place");
+            let guest = door.enter(None).await.expect("a slot is free");
             let before = under_way.len();
             while let Ok(another) = requests.begin(&guest) {
                 under_way.push(another);
             }
-            assert!(under_way.len() >= before + FEW, "each has a few");
+            assert!(under_way.len() >= before + FEW, "each connection gets its reserved requests");
             guests.push(guest);
         }
         drop(under_way);
@@ -117,3 +117,5 @@ mod tests {
         assert!(requests.begin(&guests[2]).is_ok());
     }
 }
+
+//~ Requests>RequestLimiter most>max_requests kept>reserved most_sent>max_bytes TooMany>Overload Here>OnNode Sent>Bytes Ends>Evicted UnderWay>RequestPermit under_way>in_flight guest>permit guests>permits door>limiter of_it>on_connection however_many_take_all_they_can_the_next_one_finds_room>greedy_connections_cannot_starve_a_new_one requests_are_bounded_and_come_back>requests_are_limited_and_slots_are_released

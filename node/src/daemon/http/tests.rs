@@ -1,4 +1,4 @@
-//! The bounds, with small ones, by a client that speaks HTTP/1.1.
+//! Tests the port's limits, with small values.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -13,21 +13,21 @@ use tokio::{
 
 use super::*;
 
-/// Far more than anything here takes.
+/// Far longer than any step of these tests.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// An answer that no buffer on the way takes whole.
+/// A response larger than all buffers between server and client.
 const LARGE_BYTES: usize = 4 << 20;
 
 struct Served {
     at: SocketAddr,
-    /// Long requests that have begun.
+    /// Number of `/long` requests that have started.
     long: watch::Receiver<usize>,
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
 
-/// A port with `/` that answers, `/large` that answers much, `/long` that does not, and `/echo` that takes a body.
+/// Starts a server: `/` responds, `/large` sends a large body, `/long` never responds, and `/echo` returns its body.
 async fn served(limits: Limits) -> Served {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has free ports");
     let (at, stop) = (listener.local_addr().expect("it is bound"), CancellationToken::new());
@@ -48,29 +48,29 @@ async fn served(limits: Limits) -> Served {
 impl Served {
     async fn end(self) {
         self.stop.cancel();
-        timeout(LIMIT, self.task).await.expect("it ends in time").expect("it does not panic");
+        timeout(LIMIT, self.task).await.expect("the server stops in time").expect("the server does not panic");
     }
 
-    /// Connections that wait for an answer, as many as told.
+    /// Opens `count` connections, each with a pending request.
     async fn waiting(&mut self, count: usize) -> Vec<TcpStream> {
         let mut waiting = Vec::new();
         for number in 1..=count {
             waiting.push(self.ask("/long").await);
-            timeout(LIMIT, self.long.until(|begun| *begun == number)).await.expect("it begins").expect("it is told");
+            timeout(LIMIT, self.long.until(|begun| *begun == number)).await.expect("the request starts").expect("the server runs");
         }
         waiting
     }
 
-    /// A connection that has asked.
+    /// Opens a connection and sends a GET request.
     async fn ask(&self, path: &str) -> TcpStream {
-        let mut stream = TcpStream::connect(self.at).await.expect("it listens");
+        let mut stream = TcpStream::connect(self.at).await.expect("connect");
         let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.expect("it reads");
+        stream.write_all(request.as_bytes()).await.expect("write");
         stream
     }
 }
 
-/// The next of what comes.
+/// Reads once from the stream. Returns an empty string if the stream is closed.
 async fn heard(stream: &mut TcpStream) -> String {
     let mut bytes = [0; 1024];
     let read = timeout(LIMIT, stream.read(&mut bytes)).await.expect("it is answered in time").unwrap_or(0);
@@ -85,13 +85,13 @@ async fn a_silent_connection_gives_way_to_a_new_one_and_one_with_a_request_does_
         let mut silent = TcpStream::connect(served.at).await.expect("it listens");
         let mut idle = served.ask("/").await;
         assert!(heard(&mut idle).await.contains("here"));
-        assert_eq!(heard(&mut silent).await, "", "it was in the way");
+        assert_eq!(heard(&mut silent).await, "", "the idle connection is evicted");
     }
-    assert!(timeout(Duration::from_millis(50), long.read(&mut [0])).await.is_err(), "it is under way");
+    assert!(timeout(Duration::from_millis(50), long.read(&mut [0])).await.is_err(), "the request is still in flight");
     served.end().await;
 }
 
-/// 16 connections full of idle watches closed port 2379 to everybody.
+/// Regression: 16 connections full of idle watches blocked port 2379 for everyone.
 #[tokio::test]
 async fn a_port_full_of_long_requests_still_answers_short_ones() {
     let brief = Duration::from_millis(300);
@@ -102,10 +102,10 @@ async fn a_port_full_of_long_requests_still_answers_short_ones() {
         let mut next = served.ask("/").await;
         assert!(heard(&mut next).await.contains("here"));
     }
-    // One that is to stay does not.
+    // A long request on an overflow connection is cut off.
     assert_eq!(heard(&mut served.ask("/long").await).await, "");
     for stream in &mut long {
-        assert!(timeout(Duration::from_millis(10), stream.read(&mut [0])).await.is_err(), "it is under way");
+        assert!(timeout(Duration::from_millis(10), stream.read(&mut [0])).await.is_err(), "the request is still in flight");
     }
     served.end().await;
 }
@@ -120,8 +120,8 @@ async fn few_connections_with_all_the_streams_they_can_have_leave_room_for_other
         let (mut sender, connection) = hand.expect("h2 begins");
         drivers.push(tokio::spawn(connection));
         let ask = |path| axum::http::Request::get(path).body(String::new()).expect("it is a request");
-        let first = timeout(LIMIT, sender.send_request(ask("http://x/"))).await.expect("it comes").expect("it is one");
-        assert_eq!(first.status(), 200, "each finds room");
+        let first = timeout(LIMIT, sender.send_request(ask("http://x/"))).await.expect("no timeout").expect("a response");
+        assert_eq!(first.status(), 200, "every connection is served");
         for _ in 0..100 {
             let long = sender.send_request(ask("http://x/long"));
             drivers.push(tokio::spawn(async move { long.await.map(drop).map_or(Ok(()), Ok) }));
@@ -146,7 +146,7 @@ async fn requests_under_way_are_bounded_and_the_next_is_told_so() {
             }
         }
     });
-    let told = told.await.expect("the long one is counted");
+    let told = told.await.expect("the long request is counted");
     assert!(told.starts_with("HTTP/1.1 503") && told.contains("too many requests"), "{told}");
     drop(long);
     served.end().await;
@@ -160,7 +160,7 @@ async fn an_idle_connection_is_ended_and_one_with_a_request_is_not() {
     let mut quiet = served.ask("/").await;
     assert!(heard(&mut quiet).await.contains("here"));
     assert_eq!(heard(&mut quiet).await, "", "it is closed");
-    assert!(timeout(idle, long.read(&mut [0])).await.is_err(), "it is not closed, nor answered");
+    assert!(timeout(idle, long.read(&mut [0])).await.is_err(), "the request is still in flight");
     served.end().await;
 }
 
@@ -174,7 +174,7 @@ async fn a_request_that_never_comes_whole_is_given_up() {
     served.end().await;
 }
 
-/// A thousand requests on each connection, of two megabytes each that never came whole, were more than a node has.
+/// Regression: a thousand incomplete 2 MB requests per connection exhausted a node's memory.
 #[tokio::test]
 async fn what_requests_have_sent_is_bounded_together_until_they_are_answered() {
     let served = served(Limits { sent: 100_000, ..Limits::USUAL }).await;
@@ -193,7 +193,7 @@ async fn what_requests_have_sent_is_bounded_together_until_they_are_answered() {
             }
         }
     });
-    let refused = refused.await.expect("what came of the first counts");
+    let refused = refused.await.expect("the partial body is counted");
     assert!(refused.contains("too many requests"), "{refused}");
     assert!(heard(&mut post(10, 10).await).await.starts_with("HTTP/1.1 200"), "there is room for a small one");
     drop(half);
@@ -222,19 +222,19 @@ async fn streams_of_a_connection_are_bounded_and_the_next_waits() {
         let uri = format!("http://x{path}");
         sender.send_request(axum::http::Request::get(uri).body(String::new()).expect("it is a request"))
     };
-    // With the first answer the client knows the bound.
-    assert_eq!(timeout(LIMIT, ask("/")).await.expect("it comes").expect("it is one").status(), 200);
+    // After the first response, the client knows the stream limit.
+    assert_eq!(timeout(LIMIT, ask("/")).await.expect("no timeout").expect("a response").status(), 200);
     let mut long = Box::pin(ask("/long"));
-    assert!(timeout(Duration::from_millis(200), long.as_mut()).await.is_err(), "it is under way");
+    assert!(timeout(Duration::from_millis(200), long.as_mut()).await.is_err(), "the request is still in flight");
     let mut next = Box::pin(ask("/"));
-    assert!(timeout(Duration::from_millis(200), next.as_mut()).await.is_err(), "it waits");
+    assert!(timeout(Duration::from_millis(200), next.as_mut()).await.is_err(), "the second request waits");
     drop(long);
-    assert_eq!(timeout(LIMIT, next).await.expect("it comes").expect("it is one").status(), 200);
+    assert_eq!(timeout(LIMIT, next).await.expect("no timeout").expect("a response").status(), 200);
     driver.abort();
     served.end().await;
 }
 
-/// By HTTP/2 a client can answer pings for ever and take nothing of what it asked for.
+/// An HTTP/2 client can acknowledge pings forever without reading its response.
 #[tokio::test]
 async fn who_does_not_take_an_answer_keeps_a_place_until_he_is_let_go() {
     let untaken = Duration::from_secs(1);
@@ -245,10 +245,10 @@ async fn who_does_not_take_an_answer_keeps_a_place_until_he_is_let_go() {
     let (mut sender, connection) = hand.expect("h2 begins");
     let driver = tokio::spawn(connection);
     let ask = axum::http::Request::get("http://x/").body(String::new()).expect("it is a request");
-    let unread = timeout(LIMIT, sender.send_request(ask)).await.expect("it comes").expect("it is one");
+    let unread = timeout(LIMIT, sender.send_request(ask)).await.expect("no timeout").expect("a response");
     let told = heard(&mut served.ask("/").await).await;
-    assert!(told.contains("too many requests"), "it is under way until it is taken: {told}");
-    let ended = timeout(LIMIT, driver).await.expect("it is let go in time");
+    assert!(told.contains("too many requests"), "an unread response keeps its request in flight: {told}");
+    let ended = timeout(LIMIT, driver).await.expect("the client is disconnected in time");
     drop((ended, unread));
     let next = timeout(LIMIT, async { while !heard(&mut served.ask("/").await).await.contains("here") {} });
     next.await.expect("there is room again");
@@ -261,10 +261,12 @@ async fn who_takes_a_large_answer_slowly_gets_it_whole() {
     let mut slow = served.ask("/large").await;
     let (mut bytes, mut read) = (vec![0; 256 << 10], 0);
     while read < LARGE_BYTES {
-        let some = timeout(LIMIT, slow.read(&mut bytes)).await.expect("it goes on").expect("it is not broken off");
+        let some = timeout(LIMIT, slow.read(&mut bytes)).await.expect("no timeout").expect("read");
         assert!(some > 0, "it ended after {read} bytes");
         read += some;
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     served.end().await;
 }
+
+//~ LIMIT>TIMEOUT Served>TestServer served>server heard>receive told>response ask>request_path a_silent_connection_gives_way_to_a_new_one_and_one_with_a_request_does_not>idle_connection_is_evicted_but_busy_one_is_not requests_under_way_are_bounded_and_the_next_is_told_so>request_over_the_limit_gets_503 a_request_that_never_comes_whole_is_given_up>incomplete_request_times_out what_requests_have_sent_is_bounded_together_until_they_are_answered>total_request_bytes_are_limited who_does_not_take_an_answer_keeps_a_place_until_he_is_let_go>unread_response_holds_its_slot_until_disconnected who_takes_a_large_answer_slowly_gets_it_whole>slow_reader_gets_the_whole_response

@@ -1,4 +1,4 @@
-//! Where connections come from, and what they are before HTTP begins.
+//! Accepts TCP, TLS and Unix connections and prepares them for HTTP.
 
 use std::{io, net::SocketAddr, sync::Arc};
 
@@ -14,13 +14,13 @@ use tokio::{
 
 use super::limits::UNTAKEN_MAX;
 
-/// Where connections come from.
+/// A listening socket.
 pub(in crate::daemon) enum Listener {
-    /// A port.
+    /// Plain TCP.
     Tcp(TcpListener),
-    /// A port, with TLS.
+    /// TLS over TCP.
     Tls(TcpListener, Arc<LiveServer>),
-    /// A socket in the file system.
+    /// A Unix socket.
     Unix(UnixListener),
 }
 
@@ -35,11 +35,11 @@ pub(super) enum Arrived {
     Unix(UnixStream),
 }
 
-/// That a request came by TLS, in its extensions.
+/// Request extension that marks a request received over TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::daemon) struct Encrypted;
 
-/// A connection on which HTTP can begin.
+/// A connection that is ready for HTTP, with the caller's identity.
 pub(super) struct Opened {
     pub(super) stream: Box<dyn Stream>,
     pub(super) address: Option<SocketAddr>,
@@ -77,7 +77,7 @@ impl Arrived {
         }
     }
 
-    /// Makes it one for HTTP. A client has to say something first: until then it costs nothing but its place.
+    /// Prepares the connection for HTTP. A TCP client must send first. Until then, it costs only a slot.
     pub(super) async fn open(self) -> Result<Opened, tls::Refused> {
         let address = self.address();
         match self {
@@ -99,3 +99,5 @@ impl Arrived {
         }
     }
 }
+
+//~ Arrived>RawConnection Opened>ReadyConnection

@@ -1,7 +1,8 @@
-//! Answers that clients do not take. Who asks and does not read would keep them here for as long as he likes: HTTP/2 sends
-//! nothing beyond what the other side has room for, and answers its pings all the same.
+//! Detects clients that do not read their responses. An HTTP/2 client can withhold flow-control credit and still
+//! acknowledge pings, which would keep the response in memory forever.
 //!
-//! So a request is under way until its answer was sent, and a connection that leaves a piece of one lying for too long ends.
+//! So a request stays in flight until its response is sent, and a connection that leaves a chunk unread for too long is
+//! closed.
 
 use std::{
     collections::BTreeMap,
@@ -14,14 +15,13 @@ use tokio::time::{Instant, sleep};
 
 use super::request_limits::UnderWay;
 
-/// An answer goes out in pieces of so many bytes, so that it is seen whether it is taken: the slowest client that gets it whole
-/// has some ten kilobits a second.
+/// Responses are sent in chunks of this size, to track progress. A client must read about 10 kbit/s to keep up.
 pub(super) const PIECE_BYTES: usize = 64 << 10;
 
-/// How often it is looked, in a time that is waited.
+/// Checks per timeout period.
 const LOOKS: u32 = 8;
 
-/// Pieces of answers that a connection has not sent yet.
+/// The response chunks that a connection has not sent yet.
 #[derive(Debug, Default)]
 pub(super) struct Untaken {
     pieces: Mutex<Pieces>,
@@ -30,11 +30,11 @@ pub(super) struct Untaken {
 #[derive(Debug, Default)]
 struct Pieces {
     next: u64,
-    /// Since when, by number: the first is the oldest.
+    /// When each chunk was queued, by sequence number. The first is the oldest.
     since: BTreeMap<u64, Instant>,
 }
 
-/// Bytes on their way, until they were copied into the socket, or the connection ended.
+/// A tracked chunk. It is dropped once it is copied to the socket or the connection closes.
 struct Piece {
     data: Bytes,
     number: u64,
@@ -56,10 +56,10 @@ impl Drop for Piece {
 
 impl Untaken {
     fn pieces(&self) -> MutexGuard<'_, Pieces> {
-        self.pieces.lock().expect("nothing panics while it holds them")
+        self.pieces.lock().expect("the lock is not poisoned")
     }
 
-    /// The same bytes, watched until they are sent.
+    /// Wraps `data` so that it is tracked until it is sent.
     pub(super) fn watch(self: &Arc<Self>, data: Bytes, under_way: &Arc<UnderWay>) -> Bytes {
         if data.is_empty() {
             return data;
@@ -72,7 +72,7 @@ impl Untaken {
         Bytes::from_owner(Piece { data, number, untaken: self.clone(), _under_way: under_way.clone() })
     }
 
-    /// Returns when a piece was not taken for so long, an eighth of it more or less.
+    /// Returns when a chunk has been unread for `limit`, up to an eighth of `limit` late.
     pub(super) async fn too_long(&self, limit: Duration) {
         loop {
             sleep(limit / LOOKS).await;
@@ -82,3 +82,5 @@ impl Untaken {
         }
     }
 }
+
+//~ PIECE_BYTES>CHUNK_BYTES LOOKS>CHECKS Untaken>UnreadTracker untaken>tracker Pieces>PendingChunks pieces>chunks Piece>TrackedChunk under_way>in_flight _under_way>_in_flight too_long>timed_out
