@@ -19,7 +19,7 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<Pr
         let Ok(context) = contexts.value() else { return false };
         let mut told = String::new();
         let waiting = |whom: &str| {
-            let status = format!("waiting for its turn to restart: waiting for {whom}");
+            let status = format!("waiting for its turn to restart (needs {whom})");
             notify::more_time(&status);
             if status != told {
                 tracing::info!("{status}");

@@ -297,7 +297,7 @@ behind_nat() {
     run 3 'ip address flush eth0 && ip address add 10.0.0.3/24 dev eth0 && ip route add default via 10.0.0.100'
     run 3 'provision package'
     run 3 'echo "max-clients = 77" >>/etc/autoradio/autoradio.toml && autoradio-node init --domain radio.example.org' \
-        'taking --public-ip 203.0.113.3.*NAT'
+        'using --public-ip 203.0.113.3.*NAT'
     await you 'dig +short @10.0.0.3 radio.example.org' '^203.0.113.3$'
     await 3 'radioctl -o json status | grep max_clients' 77
     step "a mistake in the file: named, tried again with back-off, and back by itself when it is mended"

@@ -236,7 +236,7 @@ async fn a_last_node_begins_a_new_cluster_with_what_it_has() {
     let mut all = Daemons::start(3).await;
     put(&all.context(0), "kept", "1").await;
     let needless = all.keep(0).recover(RecoverRequest::default()).await.unwrap_err();
-    assert!(needless.message().contains("a majority of the cluster answers"), "{needless}");
+    assert!(needless.message().contains("the cluster has a majority"), "{needless}");
     eventually("the last node has it", async || get(&all.context(2), "kept")).await;
     all.stop(0).await;
     all.stop(1).await;

@@ -255,7 +255,7 @@ async fn a_copied_data_folder_is_noticed_and_both_refuse() {
         let mut fatal = node.watch_fatal();
         let told = tokio::time::timeout(crate::support::LIMIT * 2, fatal.until(Option::is_some)).await;
         let reason = told.expect("it is told in time").expect("the node runs").clone().unwrap();
-        assert!(reason.contains("with this node's id") && reason.contains("join anew"), "{reason}");
+        assert!(reason.contains("with this node's id") && reason.contains("autoradio-node join HOST"), "{reason}");
         node.stop().await;
         let again = Node::start(config).await.err().expect("it does not start again").to_string();
         assert!(again.contains("was copied"), "{again}");

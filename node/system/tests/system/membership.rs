@@ -38,7 +38,7 @@ fn restart_cleanly(cluster: &mut Cluster, n: usize, writer: &Writer) -> Duration
     let begun = Instant::now();
     assert_eq!(cluster.terminate(n), 0, "a clean end: {}", cluster.log(n));
     let stopped = begun.elapsed();
-    assert_eq!(cluster.log(n).contains("leadership is handed over"), led, "{}", cluster.log(n));
+    assert_eq!(cluster.log(n).contains("transferred leadership"), led, "{}", cluster.log(n));
     cluster.restart(n);
     (1..=3).for_each(|n| healthy(cluster, n));
     writer.wait_more(20);

@@ -145,7 +145,7 @@ fn what_readme_has_people_type_puts_a_station_on_air_and_a_reboot_of_all_brings_
     (1..=3).for_each(|n| drop(machines.testbed.script(&["kill", &n.to_string()])));
     machines.daemons.clear();
     for n in 1..=3 {
-        machines.leave(n, "autoradio-node run", "", "taking sources and listeners");
+        machines.leave(n, "autoradio-node run", "", "accepting sources and listeners");
     }
     machines.look_up();
     machines.listen(2);
@@ -174,12 +174,12 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
         folder.display()
     );
     let said = text(&testbed.exec(Host::Node(1), &["bash", "-c", &script]));
-    let sum = said.lines().rev().find(|line| line.contains("times a node died")).unwrap_or_else(|| panic!("{said}"));
+    let sum = said.lines().rev().find(|line| line.contains(" nodes died")).unwrap_or_else(|| panic!("{said}"));
     println!("{sum}");
     // The line starts with escape sequences that restore the terminal.
-    assert!(sum.contains("3 times a node died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
+    assert!(sum.contains("3 nodes died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
     // 38 seconds were played, and every node has died in turn.
-    let heard = sum.split("of ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
+    let heard = sum.split("played ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);

@@ -239,7 +239,7 @@ fn a_token_lets_one_in_also_where_two_show_it_at_once_and_none_when_it_has_ended
     let secret = std::fs::read_to_string(cluster.token_file(1, "argv")).expect("a token");
     cluster.start(late, &["join", "host1", secret.trim()]);
     assert_eq!(cluster.wait_exit(late), 1);
-    assert!(cluster.log(late).contains("does not belong into a command line"), "{}", cluster.log(late));
+    assert!(cluster.log(late).contains("do not put a join token in the command line"), "{}", cluster.log(late));
     cluster.join(late);
     cluster.wait_voters(1, 3);
 }

@@ -39,7 +39,7 @@ async fn a_panel_sees_and_steers_its_mount_at_all_nodes() {
     assert_eq!(read_to(&mut to_a, "never").await, "");
     page_says(here, &a, "/admin/fallbacks?mount=/a&fallback=file:nope", "no file nope").await;
     let browser = Mounted { login: format!("{}\r\nUpgrade-Insecure-Requests: 1", a.login) };
-    page_says(here, &browser, "/admin/killsource?mount=/a", "a link on a web page").await;
+    page_says(here, &browser, "/admin/killsource?mount=/a", "links on web pages").await;
     page_says(here, &a, "/admin/fallbacks?mount=/a&fallback=/b", "Fallback configured").await;
     assert_eq!(here.raft.catalog().mounts.values().next().unwrap().fallback, ["/b".parse().unwrap()]);
     cluster.shutdown().await;
