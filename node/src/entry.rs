@@ -24,7 +24,9 @@ const USAGE_ERROR: u8 = 2;
 #[must_use]
 pub fn main() -> ExitCode {
     if let Err(error) = autoradio_runtime::inherited::adopt() {
-        log::say(format_args!("cannot use the descriptors announced by LISTEN_FDS: {error}; check what sets that variable"));
+        log::say(format_args!(
+            "cannot use the descriptors announced by LISTEN_FDS: {error}; check what sets that variable"
+        ));
         return ExitCode::FAILURE;
     }
     autoradio_cluster::tls::install_provider();

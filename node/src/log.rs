@@ -7,6 +7,7 @@
 mod fields;
 mod filter;
 mod json;
+mod old_targets;
 
 use std::{
     fmt::Display,

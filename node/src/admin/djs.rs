@@ -49,9 +49,9 @@ pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<D
 pub(super) async fn delete(raft: &RaftHandle, asker: &Asker, name: &MountName, dj: &str) -> Result<(), Status> {
     let deleted = mounts::change(raft, asker, name, |mount| {
         let there = mount.djs.remove(dj).is_some();
-        there.then_some(()).ok_or_else(|| {
-            format!("{name} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(name))
-        })
+        there
+            .then_some(())
+            .ok_or_else(|| format!("{name} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(name)))
     });
     deleted.await.map(drop)
 }

@@ -127,7 +127,8 @@ impl People for PeopleService {
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
-            let text = format!("{name} logs in by certificate only; to set a password, delete the user and add it again");
+            let text =
+                format!("{name} logs in by certificate only; to set a password, delete the user and add it again");
             return Err(Status::failed_precondition(text));
         }
         let (password, password_hash) = password::make()?;

@@ -179,7 +179,10 @@ mod tests {
     fn a_viewer_sees_and_changes_nothing_and_an_owner_may_everything() {
         let (viewer, who) = machine(&Role::Viewer);
         assert!(permit_view(&viewer, &who).is_ok() && !writes(&viewer, &who, "autoradio/mounts/a"));
-        assert!(viewer.permit(&who, Access::Read(b"autoradio/mounts/a", b"")).is_err(), "mount keys hold password hashes");
+        assert!(
+            viewer.permit(&who, Access::Read(b"autoradio/mounts/a", b"")).is_err(),
+            "mount keys hold password hashes"
+        );
         let (owner, who) = machine(&Role::Owner);
         assert!(permit_view(&owner, &who).is_ok() && writes(&owner, &who, "x"));
         assert!(owner.permit(&who, Access::Root).is_ok());

@@ -72,7 +72,8 @@ pub(super) fn view_now(context: &Context) -> ClusterView {
 }
 
 pub(super) fn parse(name: &str) -> Result<MountName, Status> {
-    MountName::parse(name).map_err(|reason| Status::invalid_argument(format!("{name:?} is not a valid mount name: {reason}")))
+    MountName::parse(name)
+        .map_err(|reason| Status::invalid_argument(format!("{name:?} is not a valid mount name: {reason}")))
 }
 
 fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
@@ -84,9 +85,7 @@ fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
 fn find_node(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let by_name = view.catalog.members.values().find(|member| member.name == node).map(|member| member.id);
     let by_id = || view.catalog.members.keys().copied().find(|id| hex_id(*id) == node);
-    by_name
-        .or_else(by_id)
-        .ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl status")))
+    by_name.or_else(by_id).ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl status")))
 }
 
 #[tonic::async_trait]
@@ -262,8 +261,9 @@ impl Admin for AdminService {
         let context = self.for_viewer(&Asker::of(&request)).await?;
         let ExplainRouteRequest { ip, mount } = request.into_inner();
         let name = parse(&mount)?;
-        let ip =
-            ip.parse().map_err(|_| Status::invalid_argument(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
+        let ip = ip
+            .parse()
+            .map_err(|_| Status::invalid_argument(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
         mounts::get(&context.raft, &name).await?;
         Ok(Response::new(replies::route(&view_now(&context), ip, &name)))
     }

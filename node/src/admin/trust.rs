@@ -90,9 +90,8 @@ impl Trust for Service {
         // The full token is accepted too, so that users need not look up its id.
         let number = u64::from_str_radix(id.trim(), 16).ok();
         let number = number.or_else(|| id.parse::<JoinToken>().ok().map(|token| token.id()));
-        let number = number.ok_or_else(|| {
-            Status::invalid_argument("invalid token id; list tokens with: radioctl token list")
-        })?;
+        let number = number
+            .ok_or_else(|| Status::invalid_argument("invalid token id; list tokens with: radioctl token list"))?;
         let revoke = TrustCommand::TokenRevoke { id: number, now_ms: context.peers.keyring().time().now_ms() };
         context.raft.propose_as(&asker, Command::Trust(revoke)).await.map_err(|error| from_raft(&error))?;
         Ok(Response::new(RevokeTokenReply {}))

@@ -70,15 +70,15 @@ impl Capacity {
         let mbit_per_s = u64::from(self.bandwidth(options).value);
         // With very few file descriptors, the other ports get fewer connections, and `ConnectionLimits` reports that.
         let by_files = self.files.saturating_sub(Places::files_wanted(0)).max(DEFAULT_MAX_CLIENTS.into());
-        let by_memory = |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));
+        let by_memory =
+            |bytes| (bytes / 2 / LISTENER_BYTES, format!("limited by half of {} MiB of memory", bytes >> 20));
         let by_speed = format!("limited by {mbit_per_s} Mbit/s, at {LISTENER_KBIT_PER_S} kbit/s per listener");
         let bounds = [
             Some((by_files, format!("limited by {} open files", self.files))),
             self.memory_bytes.map(by_memory),
             (mbit_per_s > 0).then_some((mbit_per_s * 1_000 / LISTENER_KBIT_PER_S, by_speed)),
         ];
-        let (most, why) =
-            bounds.into_iter().flatten().fold((CLIENTS_MAX, "the largest default".into()), Ord::min);
+        let (most, why) = bounds.into_iter().flatten().fold((CLIENTS_MAX, "the largest default".into()), Ord::min);
         // Round down, so that the default stays the same when a kernel reserves a few more pages.
         let round = if most >= 1_000 { most / 100 * 100 } else { most.max(1) };
         Limit::of("max-clients", options.max_clients, (u32::try_from(round).unwrap_or(u32::MAX), why))

@@ -8,7 +8,7 @@ use clap::CommandFactory;
 use super::args::Cli;
 
 /// etcd's own options, which are also read as `ETCD_*`.
-const ETCD: [&str; 19] = [
+pub(super) const ETCD: [&str; 19] = [
     "auth-token-ttl",
     "heartbeat-interval",
     "election-timeout",

@@ -66,9 +66,7 @@ impl Facts {
             }
             if !told {
                 told = true;
-                tracing::info!(
-                    "this machine has no address yet; waiting up to {NETWORK_PATIENCE:?} for the network"
-                );
+                tracing::info!("this machine has no address yet; waiting up to {NETWORK_PATIENCE:?} for the network");
             }
             thread::sleep(LOOK_EVERY);
         }

@@ -13,6 +13,8 @@ mod https;
 mod initial_cluster;
 mod layers;
 mod raft_timing;
+#[cfg(test)]
+mod reference;
 mod reporting;
 mod resolve;
 mod retention;

@@ -21,7 +21,9 @@ fn facts() -> Facts {
 
 fn options(arguments: &[&str]) -> Options {
     let words = ["autoradio-node", "run"].iter().chain(arguments);
-    let CliCommand::Run(options) = Cli::try_parse_from(words).unwrap().command else { panic!("expected the run command") };
+    let CliCommand::Run(options) = Cli::try_parse_from(words).unwrap().command else {
+        panic!("expected the run command")
+    };
     options
 }
 

@@ -48,13 +48,10 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     lasting.keep("leader change counter", context.etcd.clone(), |context, _| {
         Box::pin(etcd::metrics::count_leaders(context.clone()))
     });
-    lasting.keep("watch notifier", context.etcd.watch_hub.clone(), |hub, stop| {
-        Box::pin(hub.clone().keep_telling(stop))
-    });
+    lasting
+        .keep("watch notifier", context.etcd.watch_hub.clone(), |hub, stop| Box::pin(hub.clone().keep_telling(stop)));
     let serve = |port: &Port, listener| {
-        lasting.keep("client server", (port.clone(), listener), |(port, listener), _| {
-            Box::pin(port.serve(listener))
-        });
+        lasting.keep("client server", (port.clone(), listener), |(port, listener), _| Box::pin(port.serve(listener)));
     };
     let port = Port::new(router, Limits::with_places(context.config.places.clients), context.stop.clone());
     for listener in listeners.plain {

@@ -116,9 +116,7 @@ impl Waiting {
         };
         for listener in self.listeners.drain(..) {
             let own = (self.port.clone(), Listener::Tls(listener, live.clone()));
-            self.context
-                .lasting
-                .keep("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
+            self.context.lasting.keep("TLS client server", own, |(port, listener), _| Box::pin(port.serve(listener)));
         }
         self.in_use = Some(InUse { ca, hosts, validity, live });
     }
@@ -138,8 +136,10 @@ struct Certified {
 /// Creates a key and a certificate. An isolated node uses its own clock. If that clock turns out to be wrong, the
 /// certificate is renewed.
 async fn certified(raft: &RaftHandle, hosts: &[String]) -> Result<Certified, CertificateError> {
-    let failed =
-        |error: rcgen::Error| TrustError::Crypto { what: "generating the client port's key", reason: error.to_string() };
+    let failed = |error: rcgen::Error| TrustError::Crypto {
+        what: "generating the client port's key",
+        reason: error.to_string(),
+    };
     let (key, keyring) = (KeyPair::generate().map_err(failed)?, raft.peers().keyring());
     let (issued, ca) = match keyring.authority() {
         Some(authority) => {

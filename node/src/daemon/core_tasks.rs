@@ -52,14 +52,12 @@ impl CoreTasks<'_> {
         let (raft, keeping) = (|| self.context.raft.clone(), &self.context.config.keeping);
         self.lasting.keep("lease expiry", raft(), |raft, stop| raft::keep_leases(raft.clone(), stop));
         let tokens = (raft(), self.context.config.auth_token_ttl);
-        self.lasting
-            .keep("token expiry", tokens, |(raft, ttl), stop| raft::keep_tokens(raft.clone(), *ttl, stop));
+        self.lasting.keep("token expiry", tokens, |(raft, ttl), stop| raft::keep_tokens(raft.clone(), *ttl, stop));
         let reconciling = (raft(), self.loads.clone());
         self.lasting.keep("membership reconciler", reconciling, |(raft, loads), stop| {
             membership::reconcile_membership(raft.clone(), loads.clone(), stop)
         });
-        self.lasting
-            .keep("settings reconciler", raft(), |raft, stop| raft::keep_settings(raft.clone(), stop));
+        self.lasting.keep("settings reconciler", raft(), |raft, stop| raft::keep_settings(raft.clone(), stop));
         self.lasting.finish("compactor", (raft(), keeping.retention), |(raft, retention), stop| {
             raft::compact_by_itself(raft.clone(), *retention, stop)
         });
@@ -67,8 +65,7 @@ impl CoreTasks<'_> {
         self.lasting.keep("cluster clock", time, |(peers, view), stop| {
             membership::keep_clock(peers.clone(), view.clone(), stop)
         });
-        self.lasting
-            .keep("certificate renewal", raft(), |raft, stop| membership::keep_trust(raft.clone(), stop));
+        self.lasting.keep("certificate renewal", raft(), |raft, stop| membership::keep_trust(raft.clone(), stop));
         let own = (raft(), self.context.config.entry());
         self.lasting.keep("member entry publisher", own, |(raft, entry), stop| {
             membership::publish_self(raft.clone(), entry.clone(), stop)

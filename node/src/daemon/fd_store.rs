@@ -97,7 +97,9 @@ pub(super) async fn catch_up(context: &Context, saved: &Saved) {
         }
     };
     if timeout(CATCH_UP_LIMIT, caught_up).await.is_err() {
-        tracing::warn!("the store has not reached the previous process's revision; connections to recently created mounts may be closed");
+        tracing::warn!(
+            "the store has not reached the previous process's revision; connections to recently created mounts may be closed"
+        );
     }
 }
 

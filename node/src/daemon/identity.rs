@@ -116,7 +116,8 @@ pub(super) fn alone(config: &Config) -> Result<Founding, StartError> {
 }
 
 fn new_key() -> Result<KeyPair, TrustError> {
-    let failed = |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
+    let failed =
+        |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
     KeyPair::generate().map_err(failed)
 }
 

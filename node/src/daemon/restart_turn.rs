@@ -41,7 +41,9 @@ pub(crate) async fn take(raft: &RaftHandle, name: &str, mut waiting: impl FnMut(
                     &holder.map_or("another node".into(), |holder| String::from_utf8_lossy(&holder.value).into_owned()),
                 );
             }
-            Ok(Err(error)) if error.refusal().is_some() => return tracing::warn!(%error, "restarting without the restart lock"),
+            Ok(Err(error)) if error.refusal().is_some() => {
+                return tracing::warn!(%error, "restarting without the restart lock");
+            }
             _ if answered.elapsed() >= MAJORITY_LIMIT => {
                 return tracing::warn!("restarting without the restart lock: no majority");
             }

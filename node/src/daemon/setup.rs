@@ -69,7 +69,9 @@ pub enum SetupError {
     #[error(transparent)]
     Start(#[from] StartError),
     /// The node started but has not finished joining. It keeps trying.
-    #[error("the node is running but not ready after {limit:?}: {what}. It keeps trying; see radioctl status on another node")]
+    #[error(
+        "the node is running but not ready after {limit:?}: {what}. It keeps trying; see radioctl status on another node"
+    )]
     NotSettled {
         /// The missing step, and the nodes being waited for.
         what: String,

@@ -29,9 +29,7 @@ pub(super) async fn start(context: &Context, front: Vec<TcpListener>, saved: Sav
     };
     autoradio_https::start(&context.https, &context.lasting);
     autoradio_dns::start(dns, &context.lasting);
-    context.lasting.finish("nightly snapshots", context.etcd.clone(), |etcd, _| {
-        backup::keep_nightly(etcd.clone())
-    });
+    context.lasting.finish("nightly snapshots", context.etcd.clone(), |etcd, _| backup::keep_nightly(etcd.clone()));
     let icecast_context = icecast_context(context);
     let icecast = autoradio_icecast::start(&icecast_context).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone()).merge(crate::admin::panels(context.clone()));

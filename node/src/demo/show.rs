@@ -309,4 +309,4 @@ fn read_keys() -> mpsc::Receiver<char> {
     receiver
 }
 
-//~ ASKED_LIMIT>COMMAND_TIMEOUT Show>Demo show>demo seats>members seat>member ears>listeners said>printed witness>running_node heard_at>listener_nodes heard_here>has_listener
+//~ ASKED_LIMIT>COMMAND_TIMEOUT Show>Demo show>demo seats>members seat>member ears>stats said>printed witness>running_node heard_at>listener_nodes heard_here>has_listener

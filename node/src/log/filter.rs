@@ -2,6 +2,8 @@
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
+use super::old_targets;
+
 /// Dependencies that log only warnings and errors by default.
 const QUIET: [&str; 4] = ["h2", "hyper", "tonic", "tower"];
 
@@ -43,7 +45,7 @@ pub(super) fn filter(asked: &str) -> (Targets, Vec<&str>) {
             (Some(_), None) => no_levels.push(word),
         }
     }
-    (targets, no_levels)
+    (old_targets::with_aliases(targets), no_levels)
 }
 
 #[cfg(test)]
@@ -73,6 +75,33 @@ mod tests {
         assert_eq!(heard(asked, "tonic"), Some(Level::TRACE));
         assert_eq!(heard(asked, "hyper"), Some(Level::WARN));
         assert_eq!(heard("off", "autoradio_air"), None);
+    }
+
+    #[test]
+    fn old_module_names_select_the_same_code() {
+        let (debug, info) = (Some(Level::DEBUG), Some(Level::INFO));
+        for (entries, module, level) in [
+            ("autoradio_air=debug", "autoradio_http::server::source", debug),
+            ("autoradio_air=debug", "autoradio_events::webhooks", debug),
+            ("autoradio_air=debug", "autoradio_runtime::child::log", debug),
+            ("autoradio_air=debug", "autoradio_runtime::supervisor", info),
+            ("autoradio_air=debug", "autoradio_http::route", info),
+            ("autoradio_process=debug", "autoradio_runtime::supervisor", debug),
+            ("autoradio_process=debug", "autoradio_runtime::child::log", info),
+            ("autoradio_policy=debug", "autoradio_placement::balance", debug),
+            ("autoradio_policy=debug", "autoradio_http::route", debug),
+            ("autoradio_air::front=debug", "autoradio_http::redirect", debug),
+            ("autoradio_air::front=debug", "autoradio_http::handover", info),
+            ("autoradio_air::origin=debug", "autoradio_stream::origin::pump", debug),
+            ("autoradio_air::fabric::fork=debug", "autoradio_stream::replication::fork", debug),
+            ("autoradio_air::fabric::fork=debug", "autoradio_stream::replication::history", info),
+            ("autoradio_air::front=debug,autoradio_air=off", "autoradio_http::server", debug),
+            ("autoradio_air::front=debug,autoradio_air=off", "autoradio_stream::origin", None),
+            ("autoradio_http::server=debug,autoradio_air=off", "autoradio_http::server", debug),
+            ("autoradio_http=debug,autoradio_process=off", "autoradio_http::server", debug),
+        ] {
+            assert_eq!(heard(entries, module), level, "{entries}: {module}");
+        }
     }
 
     /// Regression: `AUTORADIO_LOG_LEVEL=warning` disabled all logging, including errors.

@@ -83,7 +83,9 @@ async fn first_domain(context: &Context, domain: String) -> Result<(), String> {
     let done = context.raft.propose(Command::Txn(TxnRequest { compare, success: vec![put], failure: vec![] })).await;
     done.map_err(|error| format!("cannot set the cluster's domain yet: {error}"))?;
     let is_founded = context.raft.catalog().settings.contains_key(&Setting::Domain);
-    is_founded.then_some(()).ok_or_else(|| "cannot set the cluster's domain yet: the cluster is still being created".into())
+    is_founded
+        .then_some(())
+        .ok_or_else(|| "cannot set the cluster's domain yet: the cluster is still being created".into())
 }
 
 //~ LOOK_EVERY>POLL_INTERVAL

@@ -28,7 +28,9 @@ async fn close_all(address: SocketAddr) {
     let listener = match inherited::tcp_listener(address).and_then(|it| it.map(TcpListener::from_std).transpose()) {
         Ok(Some(listener)) => listener,
         Ok(None) => return,
-        Err(error) => return tracing::warn!(%address, %error, "cannot use this socket; its connections will hang until the node starts"),
+        Err(error) => {
+            return tracing::warn!(%address, %error, "cannot use this socket; its connections will hang until the node starts");
+        }
     };
     let mut accepting = Accepting::new("clients before the node has started");
     loop {

@@ -176,7 +176,11 @@ fn playing(registry: &mut Registry, view: &ClusterView) {
     let failing = active.values().filter(|playing| playing.has_failing_relay()).count();
     let help = "What a mount plays: 0 nothing, 1 source, 2 DJ, 3 relay, 4 fallback, 5 transcoder";
     registry.register("mount_playing", help, kinds);
-    registry.register("mount_playing_since_seconds", "Unix time of the last change of mount_playing; 0 if unknown", times);
+    registry.register(
+        "mount_playing_since_seconds",
+        "Unix time of the last change of mount_playing; 0 if unknown",
+        times,
+    );
     registry.register("relays_failing", "Relayed mounts whose URLs all fail", ConstGauge::new(number(failing as u64)));
 }
 
@@ -194,11 +198,7 @@ fn logs(registry: &mut Registry, view: &ClusterView, on_air: &OnAir) {
         lag.add(name, ConstGauge::new(number(behind)));
         gaps.add(name, ConstCounter::new(live.map_or(0, |live| u64::from(live.gaps()))));
     }
-    registry.register(
-        "fabric_lag_frames",
-        "Frames by which this node's copy of a mount is behind the origin",
-        lag,
-    );
+    registry.register("fabric_lag_frames", "Frames by which this node's copy of a mount is behind the origin", lag);
     registry.register("mount_gaps", "Times that a mount lost frames or resumed after two seconds without any", gaps);
 }
 

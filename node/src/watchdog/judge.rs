@@ -123,11 +123,7 @@ mod tests {
         assert_eq!(frozen_at(true, |_| [WITHIN, IDLE], |_| Doing::Waits), Some(21));
         assert_eq!(frozen_at(true, |_| [IDLE, IDLE], |_| Doing::Waits), None, "idle threads sleep");
         let busy = |look| [Turn { parks: 2, busy: Duration::from_secs(u64::from(look)) }, IDLE];
-        assert_eq!(
-            frozen_at(true, busy, |_| Doing::Waits),
-            None,
-            "a busy thread is still finishing tasks"
-        );
+        assert_eq!(frozen_at(true, busy, |_| Doing::Waits), None, "a busy thread is still finishing tasks");
     }
 
     #[test]

@@ -31,7 +31,8 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 /// Runs all checks. `resolver` is an IP address, or empty to use the system's resolvers.
 pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply, Status> {
     let resolver = (!resolver.is_empty()).then(|| resolver.parse()).transpose();
-    let resolver = resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
+    let resolver =
+        resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
     let view = context.view.now();
     let nodes = join_all(view.catalog.members.keys().map(|node| examined(context, *node)));
     let outside = async {

@@ -43,7 +43,8 @@ type Sink = mpsc::Sender<Result<EventInfo, Status>>;
 /// Streams new events until the stream is dropped, the node stops, or the caller loses permission.
 pub(super) fn follow(context: Context, asker: Asker) -> Result<Merged, Status> {
     let place = FOLLOWERS.try_acquire();
-    let place = place.map_err(|_| Status::resource_exhausted("too many event subscribers on this node; use another node"))?;
+    let place =
+        place.map_err(|_| Status::resource_exhausted("too many event subscribers on this node; use another node"))?;
     let (sink, merged) = mpsc::channel(WAITING_MAX);
     context.tasks.clone().spawn(async move {
         tokio::select! {

@@ -20,7 +20,9 @@ pub(super) async fn serve(call: &Call, command: &str) -> Page {
         call.may_change()?;
     } else if !READING.contains(&command) {
         let known = [&READING[..], &CHANGING].concat().join(", ");
-        return Err(Status::invalid_argument(format!("Unrecognised command; supported commands (all XML): metadata, {known}")));
+        return Err(Status::invalid_argument(format!(
+            "Unrecognised command; supported commands (all XML): metadata, {known}"
+        )));
     }
     let mount = call.head.parameter("mount").map(MountName::parse).transpose().map_err(|_| no_source())?;
     let login = login(call, mount.as_ref()).await?;

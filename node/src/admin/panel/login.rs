@@ -78,7 +78,9 @@ pub(super) async fn login(call: &Call, only: Option<&MountName>) -> Result<Login
     });
     let mounts = his.await.map_err(|refusal| from_refusal(&refusal))?;
     match only {
-        Some(name) if mounts.is_empty() => Err(Status::permission_denied(format!("{user} is not an operator of {name}"))),
+        Some(name) if mounts.is_empty() => {
+            Err(Status::permission_denied(format!("{user} is not an operator of {name}")))
+        }
         _ => Ok(Login { asker, mounts }),
     }
 }

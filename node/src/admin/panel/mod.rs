@@ -66,7 +66,9 @@ impl Call {
             }
         };
         match is_from_a_page || self.head.method == "HEAD" {
-            true => Err(Status::permission_denied("changes are not accepted from HEAD requests or from links on web pages")),
+            true => {
+                Err(Status::permission_denied("changes are not accepted from HEAD requests or from links on web pages"))
+            }
             false => Ok(()),
         }
     }

@@ -56,7 +56,10 @@ impl Served {
         let mut waiting = Vec::new();
         for number in 1..=count {
             waiting.push(self.ask("/long").await);
-            timeout(LIMIT, self.long.until(|begun| *begun == number)).await.expect("the request starts").expect("the server runs");
+            timeout(LIMIT, self.long.until(|begun| *begun == number))
+                .await
+                .expect("the request starts")
+                .expect("the server runs");
         }
         waiting
     }
@@ -105,7 +108,10 @@ async fn a_port_full_of_long_requests_still_answers_short_ones() {
     // A long request on an overflow connection is cut off.
     assert_eq!(heard(&mut served.ask("/long").await).await, "");
     for stream in &mut long {
-        assert!(timeout(Duration::from_millis(10), stream.read(&mut [0])).await.is_err(), "the request is still in flight");
+        assert!(
+            timeout(Duration::from_millis(10), stream.read(&mut [0])).await.is_err(),
+            "the request is still in flight"
+        );
     }
     served.end().await;
 }
@@ -120,7 +126,8 @@ async fn few_connections_with_all_the_streams_they_can_have_leave_room_for_other
         let (mut sender, connection) = hand.expect("h2 begins");
         drivers.push(tokio::spawn(connection));
         let ask = |path| axum::http::Request::get(path).body(String::new()).expect("it is a request");
-        let first = timeout(LIMIT, sender.send_request(ask("http://x/"))).await.expect("no timeout").expect("a response");
+        let first =
+            timeout(LIMIT, sender.send_request(ask("http://x/"))).await.expect("no timeout").expect("a response");
         assert_eq!(first.status(), 200, "every connection is served");
         for _ in 0..100 {
             let long = sender.send_request(ask("http://x/long"));

@@ -1,0 +1,74 @@
+//! Keeps `--log-level` working with the module names of earlier releases.
+//!
+//! The code of `autoradio_air`, `autoradio_policy` and `autoradio_process` is now in other crates. A level given for an
+//! old name applies to the modules that hold the same code.
+
+use tracing_subscriber::filter::{LevelFilter, Targets};
+
+const OLD_CRATES: [&str; 3] = ["autoradio_air", "autoradio_policy", "autoradio_process"];
+
+/// Old and current module paths. A submodule without its own row kept its path below the parent.
+const MOVES: &[(&str, &str)] = &[
+    ("autoradio_air", "autoradio_http"),
+    ("autoradio_air", "autoradio_sources"),
+    ("autoradio_air", "autoradio_stream"),
+    ("autoradio_air::child", "autoradio_runtime::child"),
+    ("autoradio_air::duration_metric", "autoradio_runtime::duration_metric"),
+    ("autoradio_air::fabric", "autoradio_stream::replication"),
+    ("autoradio_air::front", "autoradio_http::server"),
+    ("autoradio_air::front::hls", "autoradio_http::hls::handler"),
+    ("autoradio_air::front::redirect", "autoradio_http::redirect"),
+    ("autoradio_air::hls_listeners", "autoradio_http::hls::listeners"),
+    ("autoradio_air::hooks", "autoradio_events::webhooks"),
+    ("autoradio_air::icecast", "autoradio_icecast"),
+    ("autoradio_air::icecast_state", "autoradio_icecast::state"),
+    ("autoradio_air::icecast_tap", "autoradio_icecast::tap"),
+    ("autoradio_air::onair", "autoradio_stream::logs"),
+    ("autoradio_air::report", "autoradio_events"),
+    ("autoradio_air::show_keeper", "autoradio_stream::show_tracker"),
+    ("autoradio_air::startup", "autoradio_node::daemon::startup"),
+    ("autoradio_air::transcoders", "autoradio_sources::transcode::transcoders"),
+    ("autoradio_policy", "autoradio_icy"),
+    ("autoradio_policy", "autoradio_placement"),
+    ("autoradio_policy::alias", "autoradio_http::alias"),
+    ("autoradio_policy::compaction", "autoradio_cluster::raft::retention"),
+    ("autoradio_policy::dns", "autoradio_dns::rules"),
+    ("autoradio_policy::event", "autoradio_events::rules"),
+    ("autoradio_policy::hls", "autoradio_http::hls::rules"),
+    ("autoradio_policy::icecast_xml", "autoradio_icecast::rules"),
+    ("autoradio_policy::panel", "autoradio_http::panel::rules"),
+    ("autoradio_policy::panel::xml", "autoradio_icy::xml"),
+    ("autoradio_policy::redirect", "autoradio_http::redirect::rules"),
+    ("autoradio_policy::redirected_listeners", "autoradio_http::redirect::recent"),
+    ("autoradio_policy::relay", "autoradio_sources::relay::rules"),
+    ("autoradio_policy::relay::answer", "autoradio_icy::response"),
+    ("autoradio_policy::route", "autoradio_http::route"),
+    ("autoradio_policy::status_json", "autoradio_http::status_json"),
+    ("autoradio_policy::transcode::script", "autoradio_sources::transcode::script"),
+    ("autoradio_process", "autoradio_runtime"),
+];
+
+/// Adds a current name for each old name in `targets`. An entry that already has that current name takes precedence.
+pub(super) fn with_aliases(targets: Targets) -> Targets {
+    let (old, current): (Vec<_>, Vec<_>) =
+        targets.iter().partition(|(module, _)| OLD_CRATES.iter().any(|name| module.starts_with(name)));
+    if old.is_empty() {
+        return targets;
+    }
+    let default = targets.default_level().unwrap_or(LevelFilter::OFF);
+    let mut aliased = targets.clone();
+    for &(from, to) in MOVES {
+        // Every row gets a level, so that a module does not inherit one from a parent that it has moved into.
+        let level = level_of(&old, from).or_else(|| level_of(&current, to)).unwrap_or(default);
+        let submodules = old.iter().filter_map(|(module, level)| Some((module.strip_prefix(from)?, *level)));
+        aliased = aliased.with_target(to, level);
+        aliased = aliased.with_targets(submodules.map(|(rest, level)| (format!("{to}{rest}"), level)));
+    }
+    aliased.with_targets(current)
+}
+
+/// The level of the longest entry that is a prefix of `module`, which is how [`Targets`] matches.
+fn level_of(entries: &[(&str, LevelFilter)], module: &str) -> Option<LevelFilter> {
+    let matching = entries.iter().filter(|(prefix, _)| module.starts_with(prefix));
+    matching.max_by_key(|(prefix, _)| prefix.len()).map(|(_, level)| *level)
+}
