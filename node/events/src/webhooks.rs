@@ -1,4 +1,6 @@
-//! Hooks: each event that this node announces is posted to the URLs that want it.
+//! Posts each event that this node announces to the webhooks that subscribe to it.
+
+mod client;
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +10,6 @@ use std::{
 
 use autoradio_machine::Topic;
 use autoradio_runtime::{backoff::Backoff, connection_limits::Seldom};
-use autoradio_sources::relay::Client;
 use autoradio_text::redact;
 use tokio::{
     sync::{broadcast::error::RecvError, mpsc},
@@ -17,26 +18,26 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use url::Url;
 
+use self::client::{PostError, WebhookClient};
 use crate::{Announced, context::Context, rules::Event};
 
-/// Events that wait in one lane; later ones are dropped and counted.
+/// The capacity of one lane. Further events are dropped and counted.
 const WAITING_MAX: usize = 4_096;
-/// Listeners come by the hundred: their events go in several lanes, and hold up no others.
+/// Listener events arrive by the hundred, so they get several lanes of their own and delay no other events.
 const LISTENER_LANES: u8 = 4;
-/// Tries of one event, and the first and longest wait between them: enough for a receiver that is being restarted.
+/// Attempts per event. With the backoff below, they outlast a restart of the receiver.
 const TRIES: u32 = 4;
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
 
-/// Events on their way to one URL, in order.
+/// An ordered queue of events for one URL, and the task that posts them.
 struct Lane {
     queue: mpsc::Sender<Arc<Announced>>,
     _poster: AbortOnDropHandle<()>,
 }
 
-/// Hands events to their lanes until `stop`.
+/// Distributes events to their lanes until `stop` is cancelled.
 pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
-    // Only owners add hooks, and most receivers are on private addresses.
-    let client = Client::new(|_, _| Ok(()));
+    let client = WebhookClient::default();
     let mut events = ctx.reporter.events.follow();
     let mut lanes: BTreeMap<(String, u8), Lane> = BTreeMap::new();
     loop {
@@ -63,7 +64,7 @@ pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-/// One listener's events share a lane, so that none goes before it came.
+/// All events of one listener use the same lane, so that its disconnect is never delivered before its connect.
 fn lane_of(event: &Event) -> u8 {
     match event.event {
         Topic::ListenerIn | Topic::ListenerOut => event.id.bytes().fold(0, u8::wrapping_add) % LISTENER_LANES,
@@ -71,7 +72,7 @@ fn lane_of(event: &Event) -> u8 {
     }
 }
 
-async fn post_all(ctx: Context, client: Client, url: String, mut waiting: mpsc::Receiver<Arc<Announced>>) {
+async fn post_all(ctx: Context, client: WebhookClient, url: String, mut waiting: mpsc::Receiver<Arc<Announced>>) {
     let told = Seldom::default();
     while let Some(announced) = waiting.recv().await {
         if !ctx.raft.catalog().hooks.iter().any(|hook| hook.url == url && hook.event == announced.event.event) {
@@ -80,30 +81,30 @@ async fn post_all(ctx: Context, client: Client, url: String, mut waiting: mpsc::
         let began = Instant::now();
         match post(&client, &url, &announced.json()).await {
             Ok(()) => ctx.metrics.hook_delivery.observe(began.elapsed()),
-            Err(why) => {
+            Err(error) => {
                 ctx.metrics.hooks_failed_total.inc();
                 if told.is_due() {
-                    tracing::warn!("an event was not delivered to a hook: {why}; see radioctl hook list");
+                    // The URL's path may be a secret.
+                    let origin = redact::origin(&url);
+                    tracing::warn!(
+                        "cannot deliver an event to the webhook at {origin}: {error}; see radioctl hook list"
+                    );
                 }
             }
         }
     }
 }
 
-async fn post(client: &Client, url: &str, body: &str) -> Result<(), String> {
-    let url = Url::parse(url).map_err(|error| error.to_string())?;
-    let (mut backoff, mut tries) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 1);
+async fn post(client: &WebhookClient, url: &str, body: &str) -> Result<(), PostError> {
+    let url = Url::parse(url)?;
+    let (mut backoff, mut attempts) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 1);
     loop {
-        let (why, may_pass) = match client.post_json(&url, body).await {
-            Ok(200..300) => return Ok(()),
-            Ok(status) => (format!("it answers {status}"), matches!(status, 408 | 429 | 500..)),
-            Err(why) => (why, true),
-        };
-        if !may_pass || tries == TRIES {
-            // Its path may be a secret.
-            return Err(format!("{}: {why}", redact::origin(url.as_str())));
+        match client.post(&url, body).await {
+            Err(error) if error.is_retryable() && attempts < TRIES => attempts += 1,
+            result => return result,
         }
-        tries += 1;
         sleep(backoff.step()).await;
     }
 }
+
+//~ WAITING_MAX>LANE_CAPACITY TRIES>ATTEMPTS_MAX keep>dispatch told>throttle

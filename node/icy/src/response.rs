@@ -135,22 +135,9 @@ pub fn request(url: &Url) -> String {
     )
 }
 
-/// Builds a complete POST request, including the body.
-#[must_use]
-pub fn post_request(url: &Url, content_type: &str, body: &str) -> String {
-    let (target, host) =
-        (&url[Position::BeforePath..Position::AfterQuery], &url[Position::BeforeHost..Position::AfterPort]);
-    let authorization = authorization(url).map_or_else(String::new, |value| format!("Authorization: {value}\r\n"));
-    format!(
-        "POST {target} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: autoradio/{}\r\nContent-Type: {content_type}\r\n\
-         Content-Length: {}\r\n{authorization}Connection: close\r\n\r\n{body}",
-        env!("CARGO_PKG_VERSION"),
-        body.len()
-    )
-}
-
 /// The `Authorization` value for the credentials in the URL, if it has any.
-fn authorization(url: &Url) -> Option<String> {
+#[must_use]
+pub fn authorization(url: &Url) -> Option<String> {
     if url.username().is_empty() && url.password().is_none() {
         return None;
     }

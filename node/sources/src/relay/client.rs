@@ -8,7 +8,7 @@ use std::{
 };
 
 use autoradio_cluster::tls::provider;
-use autoradio_icy::response::{AnswerHead, ForeignAnswer, parse_answer, post_request, request};
+use autoradio_icy::response::{AnswerHead, ForeignAnswer, parse_answer, request};
 use autoradio_stream::origin::Body;
 use bytes::{Bytes, BytesMut};
 use rustls::{ClientConfig, RootCertStore};
@@ -84,7 +84,7 @@ type May = dyn Fn(&str, IpAddr) -> Result<(), String> + Send + Sync;
 
 /// The HTTP client of one relay. Cheap to clone.
 #[derive(Clone)]
-pub struct Client {
+pub(super) struct Client {
     may: Arc<May>,
     tls: Arc<OnceCell<Arc<ClientConfig>>>,
     /// The HLS playlists that this client has seen stall.
@@ -93,7 +93,7 @@ pub struct Client {
 
 impl Client {
     /// Creates a client that calls `address_filter` before each connection.
-    pub fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
+    pub(super) fn new(may: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
         Self { may: Arc::new(may), tls: Arc::default(), still: StillLists::default() }
     }
 
@@ -101,7 +101,7 @@ impl Client {
     pub(super) async fn get(&self, url: &Url) -> Result<Answer, FetchError> {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
-            let answer = timeout(ANSWER_LIMIT, self.ask(&url, &request(&url))).await;
+            let answer = timeout(ANSWER_LIMIT, self.ask(&url)).await;
             let answer = answer.map_err(|_| FetchError::Slow { what: "the server's response" })??;
             let elsewhere = answer.head.header("location").filter(|_| (300..400).contains(&answer.head.status));
             match (answer.head.status, elsewhere) {
@@ -113,16 +113,9 @@ impl Client {
         Err(FetchError::Circle)
     }
 
-    /// The status that a POST is answered with. It is not sent on to anywhere else.
-    pub async fn post_json(&self, url: &Url, body: &str) -> Result<u16, String> {
-        let answer = timeout(ANSWER_LIMIT, self.ask(url, &post_request(url, "application/json", body))).await;
-        let answer = answer.unwrap_or(Err(FetchError::Slow { what: "the server's answer" }));
-        answer.map(|answer| answer.head.status).map_err(|error| error.to_string())
-    }
-
-    async fn ask(&self, url: &Url, request: &str) -> Result<Answer, FetchError> {
+    async fn ask(&self, url: &Url) -> Result<Answer, FetchError> {
         let (mut stream, from) = self.connect(url).await?;
-        stream.write_all(request.as_bytes()).await?;
+        stream.write_all(request(url).as_bytes()).await?;
         stream.flush().await?;
         let mut read = BytesMut::with_capacity(1024);
         let (head, body_offset) = loop {

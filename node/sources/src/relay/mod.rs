@@ -22,7 +22,6 @@ pub mod rules;
 mod stalled_playlists;
 mod takeover;
 
-pub use self::client::Client;
 use autoradio_stream::origin::Claims;
 
 /// Starts the relay reconciler. It runs until the node stops.
