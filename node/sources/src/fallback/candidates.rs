@@ -88,7 +88,10 @@ mod tests {
     use autoradio_machine::{Claim, FALLBACK_PRIORITY, Origin};
 
     use super::*;
-    use autoradio_stream::mount_index::tests::name;
+
+    fn name(n: usize) -> MountName {
+        MountName::parse(&format!("/m{n}")).unwrap()
+    }
 
     /// Each mount falls back to the next one, then to a file, then to silence.
     fn chain(length: usize) -> (Catalog, Candidates) {

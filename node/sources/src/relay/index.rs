@@ -56,7 +56,10 @@ mod tests {
     use autoradio_placement::{Heard, Load, MountLoad};
 
     use super::*;
-    use autoradio_stream::mount_index::tests::name;
+
+    fn name(n: usize) -> MountName {
+        MountName::parse(&format!("/m{n}")).unwrap()
+    }
 
     #[test]
     fn on_demand_relays_are_checked_only_while_in_use() {

@@ -6,8 +6,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use autoradio_placement::transcode::*;
 use proptest::prelude::*;
+
+use super::*;
 
 fn made(codec: Codec) -> Transcode {
     Transcode::new(probe_source(), codec)
