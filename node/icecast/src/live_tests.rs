@@ -1,6 +1,7 @@
 //! Starts, feeds, kills and listens to a real Icecast.
 
 use std::{
+    collections::BTreeSet,
     net::{SocketAddr, TcpListener as StdListener},
     process::Command,
     time::{Duration, Instant},
@@ -26,7 +27,7 @@ use crate::{
 
 const PATIENCE: Duration = Duration::from_secs(20);
 /// The demo's loop: 500 frames of 192 bytes, 24 ms each.
-const LOOP: &[u8] = include_bytes!("../../../src/demo/assets/loop.mp3");
+const LOOP: &[u8] = include_bytes!("../../src/demo/assets/loop.mp3");
 
 /// Repeats the loop in real time, four frames at a time.
 struct LoopTap {
@@ -95,14 +96,11 @@ fn told(dir: &Path, icecast_listen: SocketAddr) -> Config {
     Config {
         name: "host2".into(),
         data_dir: dir.into(),
-        https_listen: Vec::new(),
         http_listen: Vec::new(),
         icecast: ProgramMode::Auto,
         icecast_listen,
         icecast_proxy: true,
-        liquidsoap: ProgramMode::Off,
         max_clients: 1_000,
-        trusted_proxies: vec![],
         places: Default::default(),
     }
 }

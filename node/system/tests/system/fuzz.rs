@@ -50,7 +50,7 @@ fn no_request_ends_or_freezes_a_node_or_parts_the_members() {
     for (n, pid) in (1..=HOSTS).zip(pids) {
         assert!(cluster.runs(n) && cluster.pid(n) == pid, "host{n} ended, seed {seed}: {}", cluster.log(n));
         let log = cluster.log(n);
-        let broken = log.lines().find(|line| line.contains("panicked") || line.contains("broke off"));
+        let broken = log.lines().find(|line| line.contains("panicked") || line.contains("which is a bug"));
         assert_eq!(broken, None, "host{n}, seed {seed}");
     }
     assert!(said.contains(" requests") && !said.contains("FAILED") && !said.contains("panicked"), "seed {seed}");

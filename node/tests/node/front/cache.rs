@@ -76,12 +76,12 @@ async fn a_thousand_players_behind_nginx_cause_about_one_request_per_segment() {
     let players = stream::iter(0..PLAYERS).map(|player| play(cache, player));
     let played: Vec<_> = players.buffer_unordered(PLAYERS_AT_ONCE).collect().await;
     assert!(played[0].len() == 2 && played.iter().all(|sizes| *sizes == played[0]), "{:?}", played[0]);
-    let at_nodes = || (0..3).map(|index| &cluster.context(index).metrics.air);
-    let sent: u64 = at_nodes().map(|air| air.sent_bytes_total.get()).sum();
+    let at_nodes = || (0..3).map(|index| &cluster.context(index).metrics.events);
+    let sent: u64 = at_nodes().map(|metrics| metrics.sent_bytes_total.get()).sum();
     let once: u64 = played[0].values().sum();
     assert!((once..=2 * once).contains(&sent), "the nodes sent {sent} bytes for segments of {once}");
     // The source, each segment at most twice, and one playlist a second.
-    let responses: u64 = at_nodes().map(|air| air.responses_total.get_or_create(&[("code", 200)]).get()).sum();
+    let responses: u64 = at_nodes().map(|metrics| metrics.responses_total.get_or_create(&[("code", 200)]).get()).sum();
     assert!((3..=7 + began.elapsed().as_secs()).contains(&responses), "{responses} in {:?}", began.elapsed());
     println!("{PLAYERS} players: {responses} responses and {sent} bytes for segments of {once} bytes");
     nginx.kill().await.unwrap();

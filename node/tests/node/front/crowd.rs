@@ -75,12 +75,12 @@ async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
     let mounted = create(context, "/live", MountSettings::default()).await;
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
-    let (before, mut listeners) = (context.air.tasks.len(), Vec::new());
+    let (before, mut listeners) = (context.http.tasks.len(), Vec::new());
     for _ in 0..MANY {
         listeners.push(listener(context, "/live", "").await.0);
     }
     for (sent, heard) in [("two;", "one;two;"), ("three;", "three;")] {
-        eventually("they are rows", async || (context.air.tasks.len() < before + MANY / 10).then_some(())).await;
+        eventually("they are rows", async || (context.http.tasks.len() < before + MANY / 10).then_some(())).await;
         for stream in listeners.iter_mut().step_by(2) {
             stream.write_all(b"\r\n").await.unwrap();
         }
@@ -90,7 +90,7 @@ async fn plain_listeners_have_no_tasks_and_each_hears_every_byte_once() {
         }
     }
     drop(listeners);
-    eventually("all have gone", async || (context.metrics.air.listeners.get() == 0).then_some(())).await;
+    eventually("all have gone", async || (context.metrics.http.listeners.get() == 0).then_some(())).await;
     cluster.shutdown().await;
 }
 

@@ -153,7 +153,7 @@ async fn who_fetches_one_segment_again_and_again_is_no_more_listeners_than_there
     }
     page_says(context, &mounted, "/admin/stats", "<listeners>5</listeners>").await;
     assert!(get(context, &segment, "b").await.0.contains(" 503 "));
-    assert_eq!(context.metrics.air.listeners.get(), 5);
+    assert_eq!(context.metrics.http.listeners.get(), 5);
     cluster.shutdown().await;
 }
 

@@ -155,7 +155,7 @@ async fn one_connection_of_http2_carries_a_source_and_listeners_and_a_restart_en
     assert_eq!([get("/status.json").await.status(), get("/nothing").await.status()], [200, 404]);
     let (mut body, leaving) = (get("/live").await.into_body(), get("/live").await);
     drop(leaving);
-    eventually("who left is not counted", async || (context.metrics.air.listeners.get() == 1).then_some(())).await;
+    eventually("who left is not counted", async || (context.metrics.http.listeners.get() == 1).then_some(())).await;
     // More than the flow-control windows of both sides.
     let sent: Bytes = (0..60_000).flat_map(|number| format!("{number};").into_bytes()).collect();
     sender.send_data(sent.clone(), false).unwrap();

@@ -54,7 +54,7 @@ async fn a_player_that_pauses_hurts_nobody_and_goes_on_with_what_is_on_air() {
         assert!(timeout(LIMIT, paused.read_buf(&mut heard)).await.unwrap().unwrap() > 0, "it stays connected");
     }
     assert!(heard.len() < PIECE_BYTES, "{} bytes", heard.len());
-    assert_eq!(context.metrics.air.slow_listeners_total.get(), 1);
+    assert_eq!(context.metrics.http.slow_listeners_total.get(), 1);
     cluster.shutdown().await;
 }
 

@@ -1,5 +1,10 @@
+use autoradio_icy::paths::hls_folder_uri;
 use autoradio_machine::{Catalog, Mount};
-use autoradio_placement::example::{Example, name};
+use autoradio_placement::{
+    ClusterView,
+    example::{Example, name},
+    followers::is_replicated,
+};
 
 use super::*;
 
@@ -16,7 +21,7 @@ fn paths_and_the_uris_between_them() {
     ] {
         assert_eq!(resource(path), found.map(|it| (name("/a/live.mp3"), it)), "{path}");
     }
-    assert_eq!(folder_uri(&name("/a/ü:b")), "%C3%BC%3Ab.hls");
+    assert_eq!(hls_folder_uri(&name("/a/ü:b")), "%C3%BC%3Ab.hls");
     assert_eq!(variant_uri(&name("/a/b"), &name("/low")), "../../low.m3u8");
 }
 
