@@ -18,7 +18,7 @@ use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_placement::ClusterView;
 use autoradio_runtime::connection_limits::{Guest, Seldom};
 use bytes::{Buf, BytesMut};
-use tokio::{io::AsyncReadExt, time::timeout};
+use tokio::io::AsyncReadExt;
 
 use super::{
     FrontError, date, icecast_login, listener, metadata, numbered_stream, pages, short_responses, source,
