@@ -374,6 +374,14 @@ impl Consensus {
         self.status.look(f)
     }
 
+    /// Waits while this node leads and is the only member, or until the consensus stops.
+    pub(crate) async fn rest_while_alone(&self) {
+        if self.with_status(RaftStatus::leads_alone) {
+            // An error means that the consensus has stopped, which the caller's loop notices.
+            drop(self.closing.run_until_cancelled(self.watch_status().until(|now| !now.leads_alone())).await);
+        }
+    }
+
     /// The latest vote that this node has cast or seen.
     pub(crate) fn last_vote(&self) -> Vote {
         self.raft.metrics().look(|metrics| metrics.vote)

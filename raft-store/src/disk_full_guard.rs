@@ -147,6 +147,7 @@ impl Consensus {
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut tried: Option<Instant> = None;
         while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
+            self.rest_while_alone().await;
             let now = self.with_status(RaftStatus::clone);
             let soon = tried.is_some_and(|at| at.elapsed() < HAND_ON_EVERY);
             if now.role != Role::Leader || !self.space().full || soon {

@@ -14,6 +14,9 @@ use crate::{Options, critical_tasks::CriticalTask};
 
 /// The polling interval. If other programs write 300 MB/s, they use less than the reserve between two polls.
 const TICK: Duration = Duration::from_millis(200);
+/// The poll interval while the disk has `AMPLE_BYTES` to spare, which last ten seconds at 300 MB/s.
+const AMPLE_TICK: Duration = Duration::from_secs(1);
+const AMPLE_BYTES: u64 = 3 << 30;
 /// Snapshots that must fit in addition to the reserve: the one being written and the next one.
 const SNAPSHOTS: u64 = 2;
 
@@ -34,6 +37,15 @@ impl Space {
     fn next(self, available_bytes: u64, needed_bytes: u64) -> Self {
         let until = if self.full { needed_bytes.saturating_add(needed_bytes / 4) } else { needed_bytes };
         Self { available_bytes, needed_bytes, full: available_bytes < until }
+    }
+
+    /// The time until the next check.
+    fn tick(self) -> Duration {
+        if self.available_bytes.saturating_sub(self.needed_bytes) >= AMPLE_BYTES && !self.full {
+            AMPLE_TICK
+        } else {
+            TICK
+        }
     }
 
     /// Whether the disk would be full without a partly received snapshot. Only finishing the transfer frees that space,
@@ -60,7 +72,7 @@ impl SpaceWatch {
         let (sender, now) = watch::channel(first);
         let (end, ended) = sync_channel(0);
         let run = move || {
-            while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(sender.value().tick()) == Err(RecvTimeoutError::Timeout) {
                 // Keep the last measurement. If the disk has failed, the log will report that.
                 let Ok((available, needed)) = look(&dir, reserve_bytes) else { continue };
                 let before = sender.value();
@@ -121,6 +133,12 @@ mod tests {
         assert!(!space(500).is_full_without(100 << 20));
         assert!(space(500).is_full_without(0) && space(400).is_full_without(100 << 20));
         assert!(space(1).is_full_without(600 << 20), "the log still needs space");
+    }
+
+    #[test]
+    fn only_a_disk_with_ample_space_is_checked_less_often() {
+        let tick = |available_bytes| Space::default().next(available_bytes, 100).tick();
+        assert_eq!([0, AMPLE_BYTES + 99, AMPLE_BYTES + 100].map(tick), [TICK, TICK, AMPLE_TICK]);
     }
 
     #[test]

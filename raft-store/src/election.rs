@@ -199,6 +199,7 @@ impl Consensus {
                 |status: &RaftStatus| status.role != Role::Leader && status.voters.contains(&status.node_id);
             // A node that cannot persist its own vote would only keep the others from campaigning.
             if self.outdated().is_some() || self.waits.hangs() || !self.with_status(may_stand) {
+                self.rest_while_alone().await;
                 retry = self.quorum.now() + lease / 4;
                 continue;
             }

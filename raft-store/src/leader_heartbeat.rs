@@ -124,6 +124,7 @@ impl Consensus {
                     recipient.in_flight.spawn(self.clone().tell(node, addr, pulse));
                 }
             }
+            self.rest_while_alone().await;
         }
     }
 

@@ -3,7 +3,7 @@
 use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 
 use autoradio_machine::{NodeId, SnapshotError};
-use autoradio_watched::News;
+use autoradio_watched::{News, Watched};
 use openraft::{Config, SnapshotPolicy};
 use tokio::{sync::watch, time::timeout};
 
@@ -198,6 +198,8 @@ pub(crate) struct Followed {
 const FOLLOW_EVERY: Duration = Duration::from_millis(5);
 /// How often the status is recomputed without a change in openraft, so that an unreachable leader is noticed.
 const AGES_EVERY: Duration = Duration::from_millis(100);
+/// The refresh interval of a sole member, whose leadership cannot expire.
+const ALONE_EVERY: Duration = Duration::from_secs(5);
 
 /// The fatal error for when openraft's task panicked or was dropped without reporting one.
 const SILENT: &str = "the Raft task exited without reporting an error";
@@ -217,8 +219,9 @@ pub(crate) fn follow(
     tokio::spawn(async move {
         let mut lost = std::pin::pin!(vitals.lost());
         loop {
+            let period = if sender.look(RaftStatus::leads_alone) { ALONE_EVERY } else { AGES_EVERY };
             let ended = tokio::select! {
-                changed = timeout(AGES_EVERY, metrics.changed()) => {
+                changed = timeout(period, metrics.changed()) => {
                     matches!(changed, Ok(Err(_))).then(|| SILENT.to_owned())
                 }
                 lost = &mut lost => Some(format!("{lost} exited unexpectedly; this is a bug")),

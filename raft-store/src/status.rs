@@ -74,6 +74,11 @@ impl RaftStatus {
         !self.voter_sets.is_empty() && self.voter_sets.iter().all(has_majority)
     }
 
+    /// Whether this node leads and is the only member. No timeout can change that, so the timers for peers may rest.
+    pub(crate) fn leads_alone(&self) -> bool {
+        self.role == Role::Leader && self.voters == [self.node_id] && self.learners.is_empty()
+    }
+
     /// Marks the consensus as stopped, with no role and no leader. An earlier fatal error takes precedence over
     /// `reason`.
     pub(crate) fn end(&mut self, reason: String) {
@@ -110,6 +115,21 @@ impl RaftStatus {
             storage_failed: matches!(metrics.running_state, Err(Fatal::StorageError(_))),
         };
         Self { leader: status.leader.filter(|_| quorum.hears_leader(&status)), ..status }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_leader_without_voters_or_learners_beside_it_leads_alone() {
+        let alone = RaftStatus { node_id: 1, role: Role::Leader, voters: vec![1], ..RaftStatus::default() };
+        assert!(alone.leads_alone());
+        assert!(!RaftStatus { learners: vec![2], ..alone.clone() }.leads_alone());
+        assert!(!RaftStatus { voters: vec![1, 2], ..alone.clone() }.leads_alone());
+        assert!(!RaftStatus { voters: vec![2], ..alone.clone() }.leads_alone());
+        assert!(!RaftStatus { role: Role::Candidate, ..alone }.leads_alone());
     }
 }
 

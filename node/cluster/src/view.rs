@@ -7,6 +7,7 @@ use autoradio_placement::{
     cluster_log::{Chronicle, Line},
     reach::Told,
 };
+use autoradio_runtime::aligned;
 use autoradio_store::RaftStatus;
 use autoradio_watched::{News, Watched};
 use futures_util::future::BoxFuture;
@@ -121,7 +122,7 @@ pub fn keep_view(
             sender.send_replace(shown.clone());
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(REFRESH) => {}
+                () = aligned::sleep(REFRESH) => continue,
                 Ok(()) = catalog.changed() => {}
                 Ok(_) = status.until(|status| !shows(&shown, status)) => {}
                 Ok(()) = reports.changed() => {}

@@ -2,14 +2,16 @@
 //! otherwise use the route's preferred source address, and resolvers drop such responses.
 
 use std::{
-    io::{self, IoSlice, IoSliceMut},
+    io::{self, IoSlice, IoSliceMut, PipeReader},
     mem::offset_of,
     net::{SocketAddr, UdpSocket},
-    os::fd::AsRawFd,
+    os::fd::{AsFd, AsRawFd},
 };
 
 use nix::{
+    errno::Errno,
     libc::{MSG_DONTWAIT, cmsghdr, in_pktinfo, in6_pktinfo},
+    poll::{PollFd, PollFlags, PollTimeout, poll},
     sys::socket::{MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt},
 };
 use socket2::{MsgHdr, SockAddr, SockRef};
@@ -53,6 +55,15 @@ impl Datagrams {
             four.or(from.as_sockaddr_in6().map(|from| SocketAddr::from(*from)))
         });
         Ok((got.bytes, client.ok_or(io::ErrorKind::InvalidData)?))
+    }
+
+    /// Sleeps until a query arrives, a signal interrupts, or the other end of `stop` is closed.
+    pub(super) fn wait(&self, stop: &PipeReader) -> io::Result<()> {
+        let mut watched = [self.socket.as_fd(), stop.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
+        match poll(&mut watched, PollTimeout::NONE) {
+            Ok(_) | Err(Errno::EINTR) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Responds to the last query. Fails instead of blocking if the send buffer is full.

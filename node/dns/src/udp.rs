@@ -2,7 +2,7 @@
 //! starve the async runtime.
 
 use std::{
-    io::{self, ErrorKind},
+    io::{self, ErrorKind, PipeReader},
     net::UdpSocket,
     sync::{
         Arc,
@@ -24,9 +24,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Answers on a socket until the server stops. The socket is closed when this returns.
 pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) -> io::Result<()> {
     let (stop, is_stopped) = (server.stop.clone(), Arc::new(AtomicBool::new(false)));
+    // Closing the writer wakes an idle thread, also when this future is dropped.
+    let (stop_reader, stop_writer) = io::pipe()?;
     let ((done, mut ended), seen) = (oneshot::channel(), is_stopped.clone());
     std::thread::Builder::new().name("dns-udp".into()).spawn(move || {
-        let result = answer_all(&server, socket, || seen.load(Ordering::Relaxed) || done.is_closed());
+        let result = answer_all(&server, socket, &stop_reader, || seen.load(Ordering::Relaxed) || done.is_closed());
         // Sending fails only if the waiting task was dropped.
         drop(done.send(result));
     })?;
@@ -34,20 +36,30 @@ pub(super) async fn serve<Z: Zone>(server: Arc<Server<Z>>, socket: UdpSocket) ->
         Some(result) => result,
         None => {
             is_stopped.store(true, Ordering::Relaxed);
+            drop(stop_writer);
             ended.await
         }
     };
     result.map_err(|_| io::Error::other("the UDP thread panicked"))?
 }
 
-fn answer_all<Z: Zone>(server: &Arc<Server<Z>>, socket: UdpSocket, is_over: impl Fn() -> bool) -> io::Result<()> {
+fn answer_all<Z: Zone>(
+    server: &Arc<Server<Z>>,
+    socket: UdpSocket,
+    stop: &PipeReader,
+    is_over: impl Fn() -> bool,
+) -> io::Result<()> {
     socket.set_nonblocking(false)?;
     socket.set_read_timeout(Some(LOOK_EVERY))?;
     let (mut socket, mut responder) = (Datagrams::new(socket)?, Responder::new(server.clone()));
     let (mut request, mut response) = ([0; MAX_REQUEST], Vec::new());
     while !is_over() {
         let (length, client) = match socket.receive(&mut request) {
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => continue,
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                socket.wait(stop)?;
+                continue;
+            }
             received => received?,
         };
         response.clear();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_cluster::tls::Certified;
-use autoradio_runtime::backoff::jittered;
+use autoradio_runtime::{aligned, backoff::jittered};
 use bytes::Bytes;
 use tokio::time::sleep;
 
@@ -30,7 +30,9 @@ pub(crate) async fn follow(ctx: &Context) {
         {
             tracing::warn!("this node: {problem}");
         }
-        sleep(if ctx.files.is_some() || problem.is_some() { jittered(FILES_EVERY) } else { STORE_EVERY }).await;
+        let is_slow = ctx.files.is_some() || problem.is_some();
+        let wait = if is_slow { sleep(jittered(FILES_EVERY)) } else { aligned::sleep(STORE_EVERY) };
+        wait.await;
     }
 }
 

@@ -6,6 +6,7 @@
 
 pub mod accept_errors;
 pub mod address;
+pub mod aligned;
 pub mod backoff;
 pub mod child;
 pub mod connection_limits;

@@ -24,6 +24,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_runtime::aligned;
 use tokio::runtime::{Builder, Runtime, RuntimeMetrics};
 
 pub use self::ending::{Ending, signals};
@@ -40,7 +41,7 @@ pub const EXIT_FROZEN: u8 = 75;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// Interval of the heartbeat task, which must run at least once between two checks.
-const BEAT_EVERY: Duration = Duration::from_millis(200);
+const BEAT_EVERY: Duration = Duration::from_millis(250);
 
 /// The watchdog's timeouts.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +91,7 @@ pub fn runtime(patience: Patience) -> io::Result<(Runtime, Ending)> {
 
 async fn beat(beats: Arc<AtomicU64>) {
     loop {
-        tokio::time::sleep(BEAT_EVERY).await;
+        aligned::sleep(BEAT_EVERY).await;
         beats.fetch_add(1, Ordering::Relaxed);
     }
 }

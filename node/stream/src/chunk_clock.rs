@@ -8,6 +8,7 @@ use std::{
 use autoradio_machine::MountName;
 use autoradio_media::Position;
 use autoradio_placement::fallback;
+use autoradio_runtime::aligned;
 use imbl::ordmap::DiffItem;
 use tokio_util::sync::CancellationToken;
 
@@ -32,8 +33,7 @@ struct Due {
 /// Seals chunks and removes unused logs until `stop` is cancelled.
 pub(crate) async fn keep_time(ctx: &Context, stop: CancellationToken) {
     let mut due: BTreeMap<MountName, Due> = BTreeMap::new();
-    let mut tick = tokio::time::interval(TICK);
-    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut tick = aligned::interval(TICK);
     let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
     loop {
         tokio::select! {

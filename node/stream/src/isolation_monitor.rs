@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_placement::isolation::{ISOLATED_AFTER, Local, is_starved};
-use tokio::time::sleep;
+use autoradio_runtime::aligned;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
@@ -20,7 +20,7 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let (clock, mut wanted_since) = (ctx.on_air.clock(), BTreeMap::new());
     let mut majority_seen = clock.now();
-    while stop.run_until_cancelled(sleep(POLL_EVERY)).await.is_some() {
+    while stop.run_until_cancelled(aligned::sleep(POLL_EVERY)).await.is_some() {
         let now = clock.now();
         if ctx.raft.has_majority() {
             majority_seen = now;

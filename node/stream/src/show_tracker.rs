@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use autoradio_placement::{log_holders::Logs, playing::ChangeTracker};
+use autoradio_runtime::aligned;
 use autoradio_watched::News;
-use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
@@ -14,8 +14,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs until `stop` is cancelled.
 pub(crate) async fn keep(ctx: &Context, stop: CancellationToken) {
-    let (shows, mut catalogs, mut looks) = (ctx.on_air.shows(), ctx.raft.watch_catalog(), interval(LOOK_EVERY));
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (shows, mut catalogs, mut looks) =
+        (ctx.on_air.shows(), ctx.raft.watch_catalog(), aligned::interval(LOOK_EVERY));
     let mut changes = ChangeTracker::default();
     loop {
         let catalog = catalogs.latest();

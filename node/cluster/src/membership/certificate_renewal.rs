@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use autoradio_machine::{Command, NodeId, TlsChange, TrustCommand, hex_id};
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{aligned, backoff::Backoff};
 use futures_util::future::BoxFuture;
 use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
@@ -109,7 +109,7 @@ pub fn keep_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'stati
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
             let wait = match next_step(&picture(&raft, dice)) {
-                None => TICK,
+                None => aligned::next(TICK) - tokio::time::Instant::now(),
                 Some(step) => {
                     let Some(done) = stop.run_until_cancelled(carry_out(&raft, &step)).await else { return };
                     match done {

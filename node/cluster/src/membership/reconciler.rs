@@ -8,7 +8,7 @@ use autoradio_placement::{
     membership::{RaftPicture, Step, next_step},
     reach::better_leader,
 };
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{aligned, backoff::Backoff};
 use autoradio_store::{ConsensusError, RaftStatus};
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
@@ -80,7 +80,7 @@ pub fn reconcile_membership(raft: RaftHandle, loads: Loads, stop: CancellationTo
             }
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(TICK) => {}
+                () = aligned::sleep(TICK) => continue,
                 Ok(()) = catalog.changed() => {}
                 Ok(()) = status.changed() => {}
                 Ok(()) = reports.changed() => {}

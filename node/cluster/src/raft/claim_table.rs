@@ -7,6 +7,7 @@ use autoradio_placement::{
     claims::{ClaimReport, ClaimReports, EXPIRY_MS, Reported, to_relay},
     fitness::HEARD_LIMIT_MS,
 };
+use autoradio_runtime::aligned;
 use autoradio_watched::Watched;
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
@@ -221,7 +222,7 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
             );
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(POLL_EVERY) => {}
+                () = aligned::sleep(POLL_EVERY) => {}
                 Ok(()) = news.changed() => {}
             }
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Command, Refusal};
+use autoradio_runtime::aligned;
 use autoradio_store::ConsensusError;
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
@@ -18,8 +19,7 @@ const REVOKES_PER_TICK: usize = 64;
 /// Revokes expired leases while this node is the leader, until `stop`.
 pub fn keep_leases(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let mut tick = tokio::time::interval(TICK);
-        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut tick = aligned::interval(TICK);
         while stop.run_until_cancelled(tick.tick()).await.is_some() {
             for id in raft.sync_leases().into_iter().take(REVOKES_PER_TICK) {
                 // Check again, because the earlier revocations took time. Never forward a revocation: a new leader

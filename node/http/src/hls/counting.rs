@@ -6,10 +6,8 @@ use autoradio_cluster::peer::Lane;
 use autoradio_events::Visit;
 use autoradio_machine::{MountName, NodeId};
 use autoradio_proto::peer::{Fetch, Fetches, ListenersReply, ListenersRequest, listeners_request::Action};
-use tokio::{
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use autoradio_runtime::aligned;
+use tokio::{task::JoinSet, time::timeout};
 
 use crate::{context::Context, hls::rules::CountingNodes, metrics::Counted};
 
@@ -23,7 +21,7 @@ const FETCHES_MAX: usize = 1_000;
 /// Sends the pending fetches to their counting nodes once per interval. Never returns.
 pub(crate) async fn keep(ctx: &Context) {
     loop {
-        sleep(EVERY).await;
+        aligned::sleep(EVERY).await;
         let view = ctx.view.now();
         let counting = CountingNodes::of(&view);
         let mut by_node: BTreeMap<(NodeId, MountName), Vec<Fetch>> = BTreeMap::new();

@@ -6,10 +6,9 @@ use std::time::Duration;
 use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Op, PutRequest, TxnRequest,
 };
-use autoradio_runtime::backoff::jittered;
+use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
 use bytes::Bytes;
-use tokio::time::sleep;
 
 use crate::{
     context::Context,
@@ -22,7 +21,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 pub(crate) async fn keep(ctx: &Context) {
     let mut settled = Mounts::new();
     loop {
-        sleep(jittered(LOOK_EVERY)).await;
+        aligned::sleep(LOOK_EVERY).await;
         let catalog = ctx.raft.catalog();
         if !ctx.raft.leads() || catalog.mounts.ptr_eq(&settled) {
             continue;

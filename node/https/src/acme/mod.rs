@@ -10,7 +10,7 @@ mod propagation;
 use std::time::Duration;
 
 use autoradio_machine::ACME_CHALLENGE_KEY;
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{aligned, backoff::Backoff};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -55,7 +55,7 @@ pub(crate) async fn keep_renewed(ctx: &Context) {
         let now = wanted(ctx);
         let changed = async {
             while wanted(ctx) == now {
-                sleep(LOOK_EVERY).await;
+                aligned::sleep(LOOK_EVERY).await;
             }
         };
         match &now {

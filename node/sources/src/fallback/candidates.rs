@@ -69,6 +69,11 @@ impl Candidates {
         self.with_rendition = self.with_files.iter().filter(has_one).cloned().collect();
     }
 
+    /// Whether any mount had a fallback at the last poll.
+    pub(super) fn has_fallbacks(&self) -> bool {
+        !self.with_fallback.is_empty()
+    }
+
     pub(super) fn has_rendition(&self, name: &MountName) -> bool {
         self.with_rendition.contains(name)
     }
@@ -117,6 +122,14 @@ mod tests {
         catalog.mounts.remove(&name(7));
         assert_eq!(candidates.poll(&catalog, empty()), [name(7)].into());
         assert!(candidates.poll(&catalog, empty()).is_empty());
+    }
+
+    #[test]
+    fn no_fallbacks_remain_after_the_last_mount_is_deleted() {
+        let (_, mut candidates) = chain(1);
+        assert!(candidates.has_fallbacks());
+        assert_eq!(candidates.poll(&Catalog::default(), empty()), [name(0)].into());
+        assert!(!candidates.has_fallbacks());
     }
 
     #[test]

@@ -4,11 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
 use autoradio_placement::{ClusterView, fallback};
+use autoradio_runtime::aligned;
 use autoradio_stream::origin::Claims;
-use tokio::{
-    task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval},
-};
+use tokio::{task::JoinHandle, time::Instant};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
@@ -21,6 +19,8 @@ use crate::relay::rules as relay;
 
 /// How often the mounts that are in use are checked.
 const EVERY: Duration = Duration::from_millis(100);
+/// The poll interval while no mount has a fallback. Polls then only detect pauses, so this must be well below `PAUSE_MIN`.
+const IDLE_EVERY: Duration = Duration::from_millis(250);
 /// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
 const RENDITIONS_EVERY: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
@@ -60,12 +60,12 @@ struct Reconciler {
 /// Runs until `stop` is cancelled.
 pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
-    let mut tick = interval(EVERY);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    catalogs.mark_changed();
     let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
     loop {
+        let period = if reconciler.candidates.has_fallbacks() { EVERY } else { IDLE_EVERY };
         tokio::select! {
-            _ = tick.tick() => {}
+            () = aligned::sleep(period) => {}
             changed = catalogs.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return,
         }

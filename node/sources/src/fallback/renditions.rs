@@ -10,7 +10,7 @@ use std::{
 use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Rendition, Value};
 use autoradio_media::Format;
 use autoradio_placement::fallback;
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{aligned, backoff::Backoff};
 use autoradio_stream::problems::Problem;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -46,7 +46,7 @@ struct Attempts {
 pub(super) async fn keep(ctx: &Context) {
     let (mut open, slots) = (BTreeMap::<(MountName, FileName), Attempts>::new(), RenderSlots::default());
     loop {
-        sleep(CHECK_EVERY).await;
+        aligned::sleep(CHECK_EVERY).await;
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut open));
         for key in fallback_files(&catalog) {
             let (mount, name) = &key;

@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::Context;
 use autoradio_machine::{Fallback, MountName};
 use autoradio_media::{Format, FrameKind, MountLog, Silence};
+use autoradio_runtime::aligned;
 use autoradio_stream::problems::Problem;
-use tokio::time::sleep;
 
 /// How often the logs of this node are checked. A mount without a log costs nothing.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -16,7 +16,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 pub(super) async fn watch(ctx: &Context) {
     let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
     loop {
-        sleep(CHECK_EVERY).await;
+        aligned::sleep(CHECK_EVERY).await;
         let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
         for live in ctx.on_air.all() {
             let name = live.name();
