@@ -7,11 +7,11 @@ use autoradio_text::shell;
 
 use crate::{
     hls::rules as hls,
-    route::{Route, route_among},
+    route::{
+        Route, route_among,
+        table::{self, Handler},
+    },
 };
-
-/// SHOUTcast's public pages.
-pub const SHOUTCAST_PAGES: [&str; 3] = ["/stats", "/7.html", "/currentsong"];
 
 /// Routes a request, given the catalog's mounts. If the path is an alias, `head.path` becomes the canonical path.
 #[must_use]
@@ -41,7 +41,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let path = match segments[..] {
         _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path),
         _ if !is_read => None,
-        _ if SHOUTCAST_PAGES.contains(&head.path.as_str()) => return Route::Http,
+        _ if table::find(&head.method, &head.path) == Some(Handler::ShoutcastPage) => return Route::Http,
         [] if head.path.contains(';') || head.wants_icy_metadata() => chosen(),
         ["listen.pls"] => chosen().map(|mount| mount + ".pls"),
         ["listen.m3u"] => chosen().map(|mount| mount + ".m3u"),

@@ -1,6 +1,6 @@
 //! The public HTTP server: source connections, listeners, HLS, playlists, pages and the admin pages that panels read.
 //!
-//! Start with [`route`], which maps a request to its handler, and with [`start`].
+//! Read [`route::table`] first, which lists every route. [`start`] runs the server with a [`Context`].
 
 pub mod alias;
 mod bandwidth;

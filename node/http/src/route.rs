@@ -1,4 +1,6 @@
-//! Maps a request to its handler.
+//! Maps a request to its handler, using the route [`table`].
+
+pub mod table;
 
 use autoradio_icy::paths::STREAM_PREFIX;
 use autoradio_icy::{head::RequestHead, paths::encoded_path, target::percent_encode};
@@ -6,6 +8,7 @@ use autoradio_machine::{MountName, is_built_in_path};
 use autoradio_text::Title;
 
 use crate::hls::rules as hls;
+use table::Handler;
 
 /// The maximum length of a mount name, in bytes. The store enforces the same limit.
 const MAX_MOUNT_BYTES: usize = 255;
@@ -22,8 +25,7 @@ pub fn redirected_target(head: &RequestHead) -> String {
 }
 
 /// Whether this node must serve or reject the request itself. Allowing one redirect at most rules out loops. A CDN (RFC
-/// 8586)
-/// would pass a redirect on to the player, which would then bypass the CDN.
+/// 8586) would pass a redirect on to the player, which would then bypass the CDN.
 #[must_use]
 pub fn is_never_redirected(head: &RequestHead) -> bool {
     strip_stream(&head.path).1 || head.parameter(REDIRECTED).is_some() || head.header("cdn-loop").is_some()
@@ -112,18 +114,27 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
         is_built_in_path(path) && !MountName::parse(split_playlist(path).0).is_ok_and(|mount| is_stored(&mount))
     };
     let method = head.method.as_str();
-    if method == "OPTIONS" {
-        return Route::Options;
-    }
-    if method == "CONNECT" || head.path == "*" {
-        return bad(400, "this server is not a proxy");
-    }
-    match method {
-        "PUT" | "SOURCE" => source(&head.path, is_own),
-        "GET" | "HEAD" => get(head, method == "HEAD", is_own),
-        "POST" if head.path == autoradio_icecast::rules::LOGIN_PATH => Route::IcecastLogin,
-        _ if is_own(&head.path) => Route::Http,
-        _ => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
+    match table::find(method, &head.path) {
+        Some(Handler::Options) => Route::Options,
+        _ if method == "CONNECT" || head.path == "*" => bad(400, "this server is not a proxy"),
+        Some(Handler::Source) => source(&head.path, is_own),
+        Some(Handler::Poke) => Route::Poke,
+        Some(Handler::IcecastLogin) => Route::IcecastLogin,
+        Some(Handler::ShoutcastAdmin) if head.parameter("mode") != Some("updinfo") => Route::Http,
+        Some(Handler::Metadata | Handler::ShoutcastAdmin) => metadata(head),
+        // Any of these paths may belong to a mount, which then takes precedence.
+        Some(
+            Handler::Listen
+            | Handler::Numbered
+            | Handler::Playlist(_)
+            | Handler::Hls
+            | Handler::Alias
+            | Handler::Page(_)
+            | Handler::ShoutcastPage
+            | Handler::IcecastAdmin,
+        ) => get(head, method == "HEAD", is_own),
+        None if is_own(&head.path) => Route::Http,
+        None => bad(405, "only GET, HEAD, PUT, SOURCE and OPTIONS are served here"),
     }
 }
 
@@ -143,12 +154,6 @@ fn source(path: &str, is_own: impl Fn(&str) -> bool) -> Route {
 }
 
 fn get(head: &RequestHead, head_only: bool, is_own: impl Fn(&str) -> bool) -> Route {
-    match head.path.as_str() {
-        "/admin/!POKE" => return Route::Poke,
-        "/admin.cgi" if head.parameter("mode") != Some("updinfo") => return Route::Http,
-        "/admin/metadata" | "/admin/metadata.xsl" | "/admin.cgi" => return metadata(head),
-        _ => {}
-    }
     let (path, passthrough) = strip_stream(&head.path);
     if is_own(path) {
         return if passthrough { bad(404, "the file you requested could not be found") } else { Route::Http };
@@ -191,7 +196,7 @@ fn strip_stream(path: &str) -> (&str, bool) {
 }
 
 fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
-    for (suffix, kind) in [(".m3u", PlaylistKind::M3u), (".pls", PlaylistKind::Pls), (".xspf", PlaylistKind::Xspf)] {
+    for (suffix, kind) in table::playlist_suffixes() {
         if let Some(stem) = path.strip_suffix(suffix) {
             return (stem, Some(kind));
         }

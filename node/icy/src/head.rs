@@ -11,7 +11,7 @@ use base64::{
 use crate::charset::to_text;
 
 mod parse;
-pub use parse::{parse_head, parse_head_in};
+pub use parse::{head_from_parts, parse_head, parse_head_in};
 
 /// Maximum size of a head. hyper and nginx have similar limits, and encoders send less than 1 KiB.
 pub const MAX_HEAD_BYTES: usize = 16 * 1024;

@@ -39,9 +39,10 @@ const ALLOWED: &[&str] = &[
     "video/x-matroska",
 ];
 
-/// Header lines for every response that carries bytes from a source. The sandbox disables scripts and gives the response an
+/// Headers for every response that carries bytes from a source. The sandbox disables scripts and gives the response an
 /// origin of its own.
-pub(crate) const SANDBOX_HEADERS: &str = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n";
+pub(crate) const SANDBOX_HEADERS: [(&str, &str); 2] =
+    [("X-Content-Type-Options", "nosniff"), ("Content-Security-Policy", "sandbox")];
 
 /// The sandbox headers for the local Icecast. They also apply to its status page, whose playlist links need
 /// `allow-downloads`.

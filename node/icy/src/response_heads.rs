@@ -9,6 +9,9 @@ use crate::{
     media_type::{self, SANDBOX_HEADERS},
 };
 
+mod message;
+pub use message::Response;
+
 /// Bytes of audio between two metadata blocks. This is Icecast's value, and some players support no other.
 pub const METAINT_BYTES: u32 = 16_000;
 /// Maximum length of a response header value, because players read lines into small buffers.
@@ -44,45 +47,47 @@ pub struct ListenerAnswer<'a> {
 /// for
 /// `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
 #[must_use]
-pub fn listener_head(answer: &ListenerAnswer<'_>) -> Vec<u8> {
+pub fn listener_head(answer: &ListenerAnswer<'_>) -> Response {
     let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
-    let mut out = format!(
-        "HTTP/1.0 200 OK\r\nServer: {SERVER}\r\nConnection: Close\r\nDate: {}\r\nContent-Type: {}\r\nAccept-Ranges: none\r\n{SANDBOX_HEADERS}{}{}",
-        clean(date),
-        media_type::for_listeners(content_type),
-        NOT_CACHED,
-        SHOWN_TO_SCRIPTS
-    );
+    let mut out = start(200, "OK", "Close", date);
+    out.add_headers(&[("Content-Type", media_type::for_listeners(content_type)), ("Accept-Ranges", "none")]);
+    out.add_headers(&SANDBOX_HEADERS);
+    out.add_headers(&NOT_CACHED);
+    out.add_header("Access-Control-Expose-Headers", SHOWN_TO_SCRIPTS);
     let said = |name: &str| ice.get(name).map(String::as_str).filter(|v| !v.is_empty());
     let set = |value: &'_ Option<String>| value.clone().filter(|v| !v.is_empty());
-    let mut icy = |name: &str, value: Option<String>| {
+    let mut icy = |name: &'static str, value: Option<String>| {
         if let Some(value) = value.as_deref().map(clean).filter(|v| !v.is_empty()) {
-            out.push_str(&format!("icy-{name}: {value}\r\n"));
+            out.add_header(name, value.into_owned());
         }
     };
-    icy("br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()));
-    icy("description", said("description").map(str::to_owned).or_else(|| set(&mount.description)));
-    icy("genre", said("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
-    icy("name", said("name").map(str::to_owned).or_else(|| set(&mount.title)));
-    icy("pub", Some(if mount.public && said("public") != Some("0") { "1" } else { "0" }.to_owned()));
-    icy("url", said("url").map(str::to_owned).or_else(|| set(&mount.url)));
+    icy("icy-br", bitrate_kbit_per_s(ice, bitrate_bits_per_s).map(|rate| rate.to_string()));
+    icy("icy-description", said("description").map(str::to_owned).or_else(|| set(&mount.description)));
+    icy("icy-genre", said("genre").map(str::to_owned).or_else(|| set(&mount.genre)));
+    icy("icy-name", said("name").map(str::to_owned).or_else(|| set(&mount.title)));
+    icy("icy-pub", Some(if mount.public && said("public") != Some("0") { "1" } else { "0" }.to_owned()));
+    icy("icy-url", said("url").map(str::to_owned).or_else(|| set(&mount.url)));
     if icy_metadata {
-        icy("metadata", Some("1".to_owned()));
-        icy("metaint", Some(METAINT_BYTES.to_string()));
+        icy("icy-metadata", Some("1".to_owned()));
+        icy("icy-metaint", Some(METAINT_BYTES.to_string()));
     }
-    out.push_str("\r\n");
-    out.into_bytes()
+    out
 }
 
-/// Header lines that disable caching in proxies and browsers, and allow cross-origin playback.
-const NOT_CACHED: &str = "Cache-Control: no-cache, no-store\r\nExpires: Mon, 26 Jul 1997 05:00:00 GMT\r\nPragma: no-cache\r\n\
-                          Access-Control-Allow-Origin: *\r\n";
+/// Headers that disable caching in proxies and browsers, and allow cross-origin playback.
+const NOT_CACHED: [(&str, &str); 4] = [
+    ("Cache-Control", "no-cache, no-store"),
+    ("Expires", "Mon, 26 Jul 1997 05:00:00 GMT"),
+    ("Pragma", "no-cache"),
+    ANY_ORIGIN,
+];
+const ANY_ORIGIN: (&str, &str) = ("Access-Control-Allow-Origin", "*");
+const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// Lets cross-origin scripts read the `icy-*` headers. A script that cannot read `icy-metaint` decodes the metadata as
 /// audio,
 /// which causes clicks.
-const SHOWN_TO_SCRIPTS: &str = "Access-Control-Expose-Headers: icy-br, icy-description, icy-genre, icy-metaint, icy-name, \
-                                icy-pub, icy-url\r\n";
+const SHOWN_TO_SCRIPTS: &str = "icy-br, icy-description, icy-genre, icy-metaint, icy-name, icy-pub, icy-url";
 
 /// A stream's bit rate as announced by its source, or else as measured.
 pub fn bitrate_kbit_per_s(ice: &BTreeMap<String, String>, measured_bits_per_s: u64) -> Option<u64> {
@@ -155,29 +160,22 @@ impl Refuse {
 
 /// Builds a complete error response. The caller closes the connection after it. `with_body` is false for HEAD.
 #[must_use]
-pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Vec<u8> {
+pub fn refusal(refuse: &Refuse, date: &str, with_body: bool) -> Response {
     // Encoders show the reason phrase to their users, so it matches Icecast's.
     let phrase = if *refuse == Refuse::MountInUse { "Mountpoint in use" } else { reason_phrase(refuse.status()) };
-    let extra = match refuse {
-        Refuse::Unauthorized => format!("WWW-Authenticate: Basic realm=\"{SERVER}\"\r\n"),
-        Refuse::Busy(_) => format!("Retry-After: {RETRY_AFTER_S}\r\n"),
-        Refuse::Other(405, _) => format!("Allow: {ALLOW}\r\n"),
-        _ => String::new(),
-    };
-    whole(
-        refuse.status(),
-        phrase,
-        date,
-        &extra,
-        "text/plain; charset=utf-8",
-        &format!("{}\n", refuse.text()),
-        with_body,
-    )
+    let mut out = start(refuse.status(), phrase, "Close", date);
+    match refuse {
+        Refuse::Unauthorized => out.add_header("WWW-Authenticate", format!("Basic realm=\"{SERVER}\"")),
+        Refuse::Busy(_) => out.add_header("Retry-After", RETRY_AFTER_S.to_string()),
+        Refuse::Other(405, _) => out.add_header("Allow", ALLOW),
+        _ => {}
+    }
+    finish(out, PLAIN_TEXT, &format!("{}\n", refuse.text()), with_body)
 }
 
 /// The response to libshout's `GET /admin/!POKE`: a 400, as in Icecast.
 #[must_use]
-pub fn poke(date: &str) -> Vec<u8> {
+pub fn poke(date: &str) -> Response {
     refusal(&Refuse::Other(400, "unknown admin command".into()), date, true)
 }
 
@@ -185,18 +183,20 @@ const ALLOW: &str = "GET, HEAD, PUT, SOURCE, OPTIONS";
 
 /// The response to OPTIONS, including CORS preflight requests.
 #[must_use]
-pub fn options(date: &str) -> Vec<u8> {
-    let extra = format!(
-        "Allow: {ALLOW}\r\nAccess-Control-Allow-Methods: GET, HEAD, OPTIONS\r\n\
-         Access-Control-Allow-Headers: Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range\r\n\
-         Access-Control-Max-Age: 600\r\n"
-    );
-    whole(200, "OK", date, &extra, "text/plain; charset=utf-8", "", true)
+pub fn options(date: &str) -> Response {
+    let mut out = start(200, "OK", "Close", date);
+    out.add_headers(&[
+        ("Allow", ALLOW),
+        ("Access-Control-Allow-Methods", "GET, HEAD, OPTIONS"),
+        ("Access-Control-Allow-Headers", "Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range"),
+        ("Access-Control-Max-Age", "600"),
+    ]);
+    finish(out, PLAIN_TEXT, "", true)
 }
 
 /// Icecast's response to a successful title update.
 #[must_use]
-pub fn metadata(message: &str, date: &str) -> Vec<u8> {
+pub fn metadata(message: &str, date: &str) -> Response {
     document(date, crate::xml::XML, &crate::xml::response(message, true), true)
 }
 
@@ -205,32 +205,27 @@ pub const METADATA_TAKEN: &str = "Metadata update successful";
 
 /// Redirects a listener to another node. Uses 302, the only redirect that Icecast's relays and old players follow.
 #[must_use]
-pub fn redirect(location: &str, date: &str, with_body: bool) -> Vec<u8> {
+pub fn redirect(location: &str, date: &str, with_body: bool) -> Response {
     let location = clean(location);
     let body = ["This stream is at ", &location, "\n"].concat();
-    whole(
-        302,
-        "Found",
-        date,
-        &["Location: ", &location, "\r\n"].concat(),
-        "text/plain; charset=utf-8",
-        &body,
-        with_body,
-    )
+    let mut out = start(302, "Found", "Close", date);
+    out.add_header("Location", location.into_owned());
+    finish(out, PLAIN_TEXT, &body, with_body)
 }
 
 /// Redirects a source with 307, which preserves the request method (RFC 9110 §15.4.8).
 #[must_use]
-pub fn redirect_source(location: &str, date: &str) -> Vec<u8> {
+pub fn redirect_source(location: &str, date: &str) -> Response {
     let body = "Sources must connect to Icecast's port. If your encoder does not follow redirects, use that port, or put /_stream before the mount name.\n";
-    let location = format!("Location: {}\r\n", clean(location));
-    whole(307, "Temporary Redirect", date, &location, "text/plain; charset=utf-8", body, true)
+    let mut out = start(307, "Temporary Redirect", "Close", date);
+    out.add_header("Location", clean(location).into_owned());
+    finish(out, PLAIN_TEXT, body, true)
 }
 
 /// Builds a complete 200 response with a small body, such as a playlist. `with_body` is false for HEAD.
 #[must_use]
-pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> Vec<u8> {
-    whole(200, "OK", date, "", content_type, body, with_body)
+pub fn document(date: &str, content_type: &str, body: &str, with_body: bool) -> Response {
+    finish(start(200, "OK", "Close", date), content_type, body, with_body)
 }
 
 /// How long a cache may keep a response.
@@ -255,34 +250,50 @@ pub fn head_of_file(
     length_bytes: Option<usize>,
     caching: Caching,
     is_private: bool,
-) -> Vec<u8> {
-    let length = length_bytes.map(|bytes| format!("Content-Length: {bytes}\r\n")).unwrap_or_default();
-    let scope = if is_private { "Cache-Control: private, " } else { "Cache-Control: public, " };
-    // The CORS header does not depend on the request, so no response needs `Vary`.
-    let [first, second] = match caching {
-        // Without this header nginx delays a stream until its buffer is full. The header also disables nginx's cache.
-        Caching::Never => ["X-Accel-Buffering: no\r\n", NOT_CACHED],
-        Caching::Briefly => [scope, "max-age=1\r\nAccess-Control-Allow-Origin: *\r\n"],
-        Caching::Immutable => [scope, "max-age=86400, immutable\r\nAccess-Control-Allow-Origin: *\r\n"],
-    };
+) -> Response {
     // ffmpeg recognizes `close` only in lower case.
-    #[rustfmt::skip]
-    let pieces = [
-        "HTTP/1.0 200 OK\r\nServer: ", SERVER, "\r\nConnection: close\r\nDate: ", date, "\r\nContent-Type: ", content_type, "\r\n", &length,
-        "Accept-Ranges: none\r\n", SANDBOX_HEADERS, first, second, "\r\n",
-    ];
-    pieces.concat().into_bytes()
+    let mut out = start(200, "OK", "close", date);
+    out.add_header("Content-Type", content_type);
+    if let Some(bytes) = length_bytes {
+        out.add_header("Content-Length", bytes.to_string());
+    }
+    out.add_header("Accept-Ranges", "none");
+    out.add_headers(&SANDBOX_HEADERS);
+    let cache_control = match (caching, is_private) {
+        (Caching::Never, _) => {
+            // Without this header nginx delays a stream until its buffer is full. It also disables nginx's cache.
+            out.add_header("X-Accel-Buffering", "no");
+            out.add_headers(&NOT_CACHED);
+            return out;
+        }
+        (Caching::Briefly, true) => "private, max-age=1",
+        (Caching::Briefly, false) => "public, max-age=1",
+        (Caching::Immutable, true) => "private, max-age=86400, immutable",
+        (Caching::Immutable, false) => "public, max-age=86400, immutable",
+    };
+    // The CORS header does not depend on the request, so no response needs `Vary`.
+    out.add_headers(&[("Cache-Control", cache_control), ANY_ORIGIN]);
+    out
 }
 
-fn whole(status: u16, phrase: &str, date: &str, extra: &str, mime: &str, body: &str, with_body: bool) -> Vec<u8> {
-    let (status, date, mime, length) = (status.to_string(), clean(date), clean(mime), body.len().to_string());
-    #[rustfmt::skip]
-    let pieces = [
-        "HTTP/1.0 ", &status, " ", phrase, "\r\nServer: ", SERVER, "\r\nConnection: Close\r\nDate: ", &date, "\r\n", extra,
-        "Content-Type: ", &mime, "\r\nContent-Length: ", &length, "\r\n", SANDBOX_HEADERS, NOT_CACHED, "\r\n",
-        if with_body { body } else { "" },
-    ];
-    pieces.concat().into_bytes()
+/// Starts a response with the headers that come first in every response.
+fn start(status: u16, phrase: &'static str, connection: &'static str, date: &str) -> Response {
+    let mut out = Response::new(status, phrase);
+    out.add_headers(&[("Server", SERVER), ("Connection", connection)]);
+    out.add_header("Date", clean(date).into_owned());
+    out
+}
+
+/// Completes a response that must not be cached. `with_body` is false for HEAD.
+fn finish(mut out: Response, mime: &str, body: &str, with_body: bool) -> Response {
+    out.add_header("Content-Type", clean(mime).into_owned());
+    out.add_header("Content-Length", body.len().to_string());
+    out.add_headers(&SANDBOX_HEADERS);
+    out.add_headers(&NOT_CACHED);
+    if with_body {
+        out.body = body.into();
+    }
+    out
 }
 
 fn reason_phrase(status: u16) -> &'static str {
@@ -308,4 +319,4 @@ fn reason_phrase(status: u16) -> &'static str {
 #[cfg(test)]
 mod tests;
 
-//~ ListenerAnswer>ListenerResponse answer>response said>announced SHOWN_TO_SCRIPTS>EXPOSE_HEADERS NOT_CACHED>NO_CACHE_HEADERS Refuse>RefusalReason SilentMount>NoSource METADATA_TAKEN>METADATA_UPDATED head_of_file>file_head whole>full_response pieces>parts
+//~ ListenerAnswer>ListenerResponse answer>response said>announced SHOWN_TO_SCRIPTS>EXPOSE_HEADERS NOT_CACHED>NO_CACHE_HEADERS Refuse>RefusalReason SilentMount>NoSource METADATA_TAKEN>METADATA_UPDATED head_of_file>file_head

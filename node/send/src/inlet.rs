@@ -78,7 +78,7 @@ impl Inlet<'_> {
             Ok(Err(refuse)) => Err(refuse),
             Ok(Ok(None)) | Err(_) => return,
         };
-        let answer = answer.unwrap_or_else(|refuse| refusal(&refuse, &date::now(), true));
+        let answer = answer.unwrap_or_else(|refuse| refusal(&refuse, &date::now(), true).to_bytes());
         let written = async {
             stream.write_all(&answer).await?;
             stream.shutdown().await?;
@@ -91,8 +91,8 @@ impl Inlet<'_> {
     async fn answer(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<Vec<u8>, Refuse> {
         let own = &self.options.mount;
         match route_among(head, &|mount| mount == own) {
-            Route::Options => Ok(allowed(&date::now())),
-            Route::Poke => Ok(poke(&date::now())),
+            Route::Options => Ok(allowed(&date::now()).to_bytes()),
+            Route::Poke => Ok(poke(&date::now()).to_bytes()),
             Route::Source { mount, .. } if mount == *own => {
                 self.check(head, None).await?;
                 self.source(stream, head, rest).await.map(|()| Vec::new())
@@ -102,7 +102,7 @@ impl Inlet<'_> {
                 if let Some(new) = new {
                     tell(self.events, Event::Piece(Piece::Title(new))).await;
                 }
-                Ok(metadata(METADATA_TAKEN, &date::now()))
+                Ok(metadata(METADATA_TAKEN, &date::now()).to_bytes())
             }
             Route::Bad { status, reason } => Err(Refuse::Other(status, reason)),
             _ => {

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_http::status_json::{IcecastServer, IcecastStatus, icecast_status_json, status};
+use autoradio_http::{
+    route::table::{Page, status_pages},
+    status_json::{IcecastServer, IcecastStatus, icecast_status_json, status},
+};
 use autoradio_icy::forwarded::Client;
 use autoradio_placement::{ClusterView, fitness, isolation};
 use axum::{
@@ -64,16 +67,17 @@ pub fn router(ctx: Context) -> Router {
 }
 
 pub(super) fn routes(pages: Pages) -> Router {
-    Router::new()
-        .route("/", get(web::index))
-        .route("/player.js", get(web::player))
-        // Our own pages use this path, because a mount of an earlier release may have the other.
-        .route("/static/player.js", get(web::player))
-        .route("/player.html", get(web::frame))
-        .route("/status.json", get(status_json))
-        .route("/status-json.xsl", get(icecast_json))
-        .route("/metrics", get(metrics))
-        .route("/healthz", get(healthz))
+    let handler = |page| match page {
+        Page::Index => get(web::index),
+        Page::PlayerScript => get(web::player),
+        Page::PlayerFrame => get(web::frame),
+        Page::Status => get(status_json),
+        Page::IcecastStatus => get(icecast_json),
+        Page::Metrics => get(metrics),
+        Page::Health => get(healthz),
+    };
+    status_pages()
+        .fold(Router::new(), |router, (path, page)| router.route(path, handler(page)))
         .fallback(not_found)
         .layer(middleware::from_fn(secure))
         .with_state(pages)

@@ -1,4 +1,4 @@
-//! The paths that the HTTP server answers itself. This is the only list of them.
+//! The paths that the HTTP server answers itself. A test checks them against that server's route table.
 //!
 //! It is checked when a mount is created, never in `apply`. A mount that was stored before its path was added here
 //! keeps working: the HTTP server prefers it to the built-in route.
@@ -6,7 +6,7 @@
 use crate::MountName;
 
 /// Reserved together with everything below them. New routes belong below `/api`, `/admin` or `/static`.
-const FOLDERS: [&str; 12] = [
+pub const RESERVED_FOLDERS: [&str; 12] = [
     "/.well-known",
     "/_stream",
     "/admin",
@@ -20,9 +20,10 @@ const FOLDERS: [&str; 12] = [
     "/status-json.xsl",
     "/status.json",
 ];
-const PAGES: [&str; 6] = ["/", "/player.html", "/player.js", "/readyz", "/robots.txt", "/status.xsl"];
+/// Reserved as exact paths.
+pub const RESERVED_PAGES: [&str; 6] = ["/", "/player.html", "/player.js", "/readyz", "/robots.txt", "/status.xsl"];
 /// A mount's path plus one of these suffixes is the path of its playlist.
-const PLAYLIST_SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
+pub const RESERVED_SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
 
 /// Whether `path` is `folder` or lies below it.
 pub(crate) fn is_within(path: &str, folder: &str) -> bool {
@@ -32,7 +33,7 @@ pub(crate) fn is_within(path: &str, folder: &str) -> bool {
 /// Whether the HTTP server has reserved `path` for a page of its own.
 #[must_use]
 pub fn is_built_in_path(path: &str) -> bool {
-    PAGES.contains(&path) || FOLDERS.iter().any(|folder| is_within(path, folder))
+    RESERVED_PAGES.contains(&path) || RESERVED_FOLDERS.iter().any(|folder| is_within(path, folder))
 }
 
 impl MountName {
@@ -44,7 +45,7 @@ impl MountName {
         if is_built_in_path(self.as_str()) {
             return Err(format!("{self} is used by the node itself; choose another path"));
         }
-        match PLAYLIST_SUFFIXES.iter().find(|suffix| self.as_str().ends_with(*suffix)) {
+        match RESERVED_SUFFIXES.iter().find(|suffix| self.as_str().ends_with(*suffix)) {
             Some(suffix) => Err(format!("{self} must not end in {suffix}, which names a mount's playlist")),
             None => Ok(()),
         }

@@ -1,7 +1,6 @@
 //! HLS: the request handler, and the tasks that count listeners across the cluster and maintain mounts' AAC siblings.
 
 mod counting;
-pub(crate) mod handler;
 pub(crate) mod listeners;
 pub mod rules;
 mod siblings;

@@ -17,16 +17,16 @@ use autoradio_runtime::{
 use rustls::ServerConfig;
 
 use super::{
-    connection::{self, Front, Opened, Opening},
+    connection::{self, Opened, Opening},
     port::Port,
     socket::Socket,
+    state::Front,
     tls,
     transport::Transport,
 };
 
 /// The connection limiter for all of the node's addresses. Listeners and sources are never evicted. At the limit, a
-/// client that
-/// has sent no request, or does not read its response, is evicted.
+/// client that has sent no request, or does not read its response, is evicted.
 pub(crate) fn door(places: &Places) -> ConnectionLimits {
     ConnectionLimits::new(usize::try_from(places.listeners).unwrap_or(usize::MAX).saturating_add(places.front))
 }
@@ -105,4 +105,4 @@ fn spawn(front: &Front, from: SocketAddr, guest: Arc<Guest>, served: impl Future
     });
 }
 
-//~ door#0>connection_limiter door#1>limiter door#4>limiter let_in>acquire_permit go_on>continue_in_task guest>permit awaited>handover_token places>limits
+//~ door#0>connection_limiter door#1>limiter door#4>limiter let_in>acquire_permit go_on>continue_in_task guest>permit awaited>handover_token places>limits front>state

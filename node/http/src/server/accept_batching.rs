@@ -1,9 +1,8 @@
 //! Decides when the accept loop pauses, so that it accepts connections in batches.
 //!
 //! Waking the process costs more than answering a request, and each HLS listener opens two connections per segment. So
-//! a node
-//! with many HLS listeners accepts them in batches. The cost: if the machine loses power while a request is queued,
-//! that player waits for a timeout.
+//! a node with many HLS listeners accepts them in batches. The cost: if the machine loses power while a request is
+//! queued, that player waits for a timeout.
 
 use std::time::Duration;
 

@@ -1,166 +1,33 @@
-//! Reads the requests of one connection, routes them and calls their handlers.
+//! Reads the requests of one connection or HTTP/2 stream, and dispatches them.
 
-use std::{
-    net::SocketAddr,
-    pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 
-use autoradio_events::Visit;
 use autoradio_icy::{
     forwarded::{Client, is_trusted},
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_in},
     proxy_protocol::{Preamble, preamble},
-    response_heads::{Refuse, options, poke, refusal},
+    response_heads::{Refuse, refusal},
 };
-use autoradio_machine::{Mount, MountName, NodeId};
-use autoradio_placement::ClusterView;
-use autoradio_runtime::connection_limits::{Guest, Seldom};
+use autoradio_runtime::{connection_limits::Guest, date};
 use bytes::{Buf, BytesMut};
+use hyper::http::request::Parts;
 use tokio::io::AsyncReadExt;
 
 use super::{
-    FrontError, date, icecast_login, listener, metadata, numbered_stream, pages, short_responses, source,
-    transport::Transport,
+    FrontError,
+    dispatch::{self, RawHead},
+    hls,
+    request::{Request, Served, close_with},
+    short_responses,
+    state::Front,
+    transport::{Transport, http2_head},
 };
-use crate::{
-    alias,
-    context::Context,
-    hls::handler as hls,
-    redirect::{self, Redirects, recent::SentAway},
-    route::Route,
-};
+use crate::route::Route;
 
 /// How long a client may take to send its head. Encoders on bad links need a few seconds.
 const HEAD_LIMIT: Duration = Duration::from_secs(15);
 /// The initial buffer size. Most heads are shorter.
 const HEAD_BYTES: usize = 1024;
-
-/// The state that all connections share. Cheap to clone.
-#[derive(Clone)]
-pub(crate) struct Front {
-    inner: Arc<Inner>,
-}
-
-struct Inner {
-    context: Context,
-    pages: axum::Router,
-    health: pages::Health,
-    fanout: listener::Fanout,
-    reconnects: Mutex<listener::Reconnects>,
-    full: Seldom,
-    redirects: Redirects,
-    sent_away: Mutex<SentAway>,
-}
-
-impl Front {
-    pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
-        Self {
-            inner: Arc::new(Inner {
-                context: context.clone(),
-                pages,
-                health: pages::Health::default(),
-                fanout: listener::Fanout::default(),
-                reconnects: Mutex::default(),
-                full: Seldom::default(),
-                redirects,
-                sent_away: Mutex::default(),
-            }),
-        }
-    }
-
-    pub(crate) fn context(&self) -> &Context {
-        &self.inner.context
-    }
-
-    pub(crate) fn pages(&self) -> &axum::Router {
-        &self.inner.pages
-    }
-
-    pub(crate) fn health(&self) -> &pages::Health {
-        &self.inner.health
-    }
-
-    /// The state for redirects to Icecast, used when proxying is off.
-    pub(crate) fn redirects(&self) -> &Redirects {
-        &self.inner.redirects
-    }
-
-    /// The loops that write to listeners.
-    pub(crate) fn fanout(&self) -> &listener::Fanout {
-        &self.inner.fanout
-    }
-
-    /// Recently disconnected players that will reconnect with a decoder for the old format.
-    pub(crate) fn reconnects(&self) -> MutexGuard<'_, listener::Reconnects> {
-        self.inner.reconnects.lock().expect("no thread panics while it holds this lock")
-    }
-
-    /// The view, plus the listeners that were redirected to other nodes and are not in their load reports yet.
-    pub(crate) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
-        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").foreseen(view)
-    }
-
-    /// Records that a listener was redirected to `node`.
-    pub(crate) fn sent_to(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
-        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").note(view, node, mount);
-    }
-
-    /// Throttles the warning that the connection limit is reached.
-    pub(crate) fn full(&self) -> &Seldom {
-        &self.inner.full
-    }
-
-    /// A mount's settings, or `None` if the mount does not exist.
-    pub(crate) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
-        self.context().claims.context().find_mount(name).await
-    }
-
-    /// Waits until this node has applied every committed write. Without a majority, the local state has to do.
-    pub(crate) async fn catch_up(&self) {
-        self.context().claims.context().catch_up().await;
-    }
-}
-
-/// A request and its connection.
-pub(crate) struct Request {
-    pub(crate) stream: Transport,
-    /// The client's address, also behind a trusted proxy.
-    pub(crate) from: SocketAddr,
-    pub(crate) client: Client,
-    /// The connection's permit. The limiter can evict it until it becomes a listener or a source.
-    pub(crate) guest: Arc<Guest>,
-    pub(crate) head: RequestHead,
-    /// The bytes that were read after the head.
-    pub(crate) rest: BytesMut,
-    pub(crate) visit: Visit,
-}
-
-impl Request {
-    /// Writes a complete response and closes the connection.
-    pub(crate) async fn answer(self, bytes: &[u8]) -> Result<(), FrontError> {
-        self.answer_with_body(bytes, &[]).await
-    }
-
-    /// Like `answer`, with a separate body, so that a shared buffer need not be copied.
-    pub(crate) async fn answer_with_body(mut self, head: &[u8], body: &[u8]) -> Result<(), FrontError> {
-        self.visit.answered_with(head, body.len());
-        let may_send_more = !short_responses::is_whole(&self.head) || !self.rest.is_empty();
-        short_responses::write_last(&mut self.stream, head, body, may_send_more).await
-    }
-
-    /// Sends an error response and closes the connection.
-    pub(crate) async fn refuse(self, refuse: &Refuse) -> Result<(), FrontError> {
-        let with_body = self.head.method != "HEAD";
-        self.answer(&refusal(refuse, &date::now(), with_body)).await
-    }
-}
-
-/// Writes a complete response to a client that may still be sending, and closes the connection.
-pub(crate) async fn answer(stream: &mut Transport, bytes: &[u8]) -> Result<(), FrontError> {
-    short_responses::write_last(stream, bytes, &[], true).await
-}
 
 /// The state of a connection after its request heads have been read.
 pub(crate) enum Opened {
@@ -198,6 +65,42 @@ pub(crate) async fn serve(front: Front, stream: Transport, client: Box<Client>, 
     finish(client.address, open(front, stream, *client, guest)).await;
 }
 
+/// Serves the request of one HTTP/2 stream.
+pub(crate) async fn serve_http2(
+    front: Front,
+    (stream, parts): (Transport, Box<Parts>),
+    client: Box<Client>,
+    guest: Arc<Guest>,
+) {
+    finish(client.address, Box::pin(open_http2(front, (stream, parts), *client, guest))).await;
+}
+
+async fn open_http2(
+    front: Front,
+    (mut stream, parts): (Transport, Box<Parts>),
+    peer: Client,
+    guest: Arc<Guest>,
+) -> Result<Opened, FrontError> {
+    let mut head = match http2_head::request(&parts, None) {
+        Ok(head) => head,
+        Err((status, reason)) => return reject_head(&mut stream, status, reason).await.map(|()| Opened::Ended),
+    };
+    let route = dispatch::route(&front, &mut head, |charset| http2_head::request(&parts, Some(charset)).ok());
+    let request = Request::new(front.context(), (stream, &peer, guest), head, BytesMut::new());
+    if let Route::Hls(mount, resource) = route {
+        return Box::pin(hls::serve(&front, request, mount, resource)).await.map(|()| Opened::EndedHls);
+    }
+    match dispatch::short_response(&front, &request, &route).await? {
+        Some(response) => request.answer(&response).await.map(|()| Opened::Ended),
+        None => Ok(Opened::Taken(dispatch::start_handler(front, request, route, RawHead::Http2(parts)))),
+    }
+}
+
+async fn reject_head(stream: &mut Transport, status: u16, reason: &str) -> Result<(), FrontError> {
+    let unsent = stream.start_response(&refusal(&Refuse::Other(status, reason.to_owned()), &date::now(), true))?;
+    close_with(stream, &unsent).await
+}
+
 async fn read_requests(
     front: Front,
     mut stream: Transport,
@@ -228,37 +131,35 @@ async fn read_requests(
             Head::Whole { head, body_offset } => (head, body_offset),
             Head::Gone => break,
             Head::Bad { status, reason } => {
-                let bytes = refusal(&Refuse::Other(status, reason.to_owned()), &date::now(), true);
-                answer(&mut stream, &bytes).await?;
+                reject_head(&mut stream, status, reason).await?;
                 break;
             }
         };
-        let route = route(&front, &mut head, &read);
-        let client = peer.clone().with_head(&head, &ctx.config.trusted_proxies);
-        let visit = Visit::begin(&ctx.reporter, client.address.ip(), &head);
-        let rest = read.split_off(body_offset);
-        let mut request = Request { stream, from: client.address, client, guest, head, rest, visit };
+        let route = dispatch::route(&front, &mut head, |charset| match parse_head_in(&read, Some(charset)) {
+            HeadResult::Head { head, .. } => Some(head),
+            HeadResult::Incomplete | HeadResult::Bad { .. } => None,
+        });
+        let mut request = Request::new(ctx, (stream, &peer, guest), head, read.split_off(body_offset));
         if let Route::Hls(mount, resource) = route {
             return Box::pin(hls::serve(&front, request, mount, resource)).await.map(|()| Opened::EndedHls);
         }
-        let Some(answer) = short_responses::answer(&front, &request, &route).await? else {
-            return Ok(Opened::Taken(dispatch(front.clone(), request, route, read)));
+        let Some(response) = dispatch::short_response(&front, &request, &route).await? else {
+            return Ok(Opened::Taken(dispatch::start_handler(front.clone(), request, route, RawHead::Http1(read))));
         };
-        if number == short_responses::REQUESTS_MAX || !short_responses::is_kept(ctx, &request) {
-            request.answer(&answer).await?;
+        if number == short_responses::REQUESTS_MAX || !request.is_keep_alive(ctx) {
+            request.answer(&response).await?;
             break;
         }
         // Reset the idle time, so that it counts from now and not from the first request.
         drop(request.guest.work());
-        short_responses::write_kept(&mut request, answer).await?;
+        request.answer_keep_alive(&response).await?;
         (stream, guest, read) = (request.stream, request.guest, request.rest);
     }
     Ok(Opened::Ended)
 }
 
 /// Moves the connection out of the accept loop. A connection starts there and gets a task when it first waits. Any work
-/// beyond
-/// one plain request would delay all new connections.
+/// beyond one plain request would delay all new connections.
 async fn leave_the_port() {
     tokio::task::yield_now().await;
 }
@@ -311,60 +212,6 @@ async fn read_head(
     }
 }
 
-/// The future of a running handler.
-pub(crate) type Served = Pin<Box<dyn Future<Output = Result<(), FrontError>> + Send>>;
-
-/// Routes a request. The head of a source or of a title update is parsed again if its mount has a charset.
-fn route(front: &Front, head: &mut RequestHead, bytes: &[u8]) -> Route {
-    let raft = &front.context().raft;
-    let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
-    if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
-        && let catalog = raft.catalog()
-        && let Some(charset) = catalog.mounts.get(mount).and_then(|mount| mount.charset.as_deref())
-        && let HeadResult::Head { head: again, .. } = parse_head_in(bytes, Some(charset))
-    {
-        *head = again;
-        return alias::resolve(&catalog, head);
-    }
-    route
-}
-
-/// Starts the route's handler. Each future is boxed separately, so that a listener's task is not as large as a
-/// source's.
-fn dispatch(front: Front, request: Request, route: Route, mut head_bytes: BytesMut) -> Served {
-    let is_retired = |mount| {
-        let ctx = front.context();
-        let sending = ctx.transcoders.sender(&ctx.config.http_listen, mount, &request.head, request.from.ip());
-        sending.is_some_and(|sending| sending.is_retired())
-    };
-    match route {
-        Route::Source { ref mount, .. } if is_retired(mount) => {
-            Box::pin(async move { super::retired_output::discard(front.context(), request).await })
-        }
-        Route::Source { mount, passthrough: false } if redirect::applies(&front, &request) => {
-            Box::pin(redirect::source(front, request, mount))
-        }
-        Route::IcecastLogin => Box::pin(icecast_login::serve(front, request)),
-        Route::Source { mount, .. } => Box::pin(source::serve(front, request, mount)),
-        Route::Listen { mount, head_only, passthrough } => {
-            Box::pin(listener::serve(front, request, mount, head_only, passthrough))
-        }
-        Route::Numbered(mount) => Box::pin(numbered_stream::serve(front, request, mount)),
-        Route::Metadata { mount, title, password } => {
-            Box::pin(async move { metadata::serve(&front, request, &mount, title, password.as_deref()).await })
-        }
-        Route::Options => Box::pin(async move { request.answer(&options(&date::now())).await }),
-        Route::Poke => Box::pin(async move { request.answer(&poke(&date::now())).await }),
-        Route::Bad { status, reason } => Box::pin(async move { request.refuse(&Refuse::Other(status, reason)).await }),
-        Route::Http => {
-            let Request { stream, client, head, rest, visit, .. } = request;
-            head_bytes.unsplit(rest);
-            Box::pin(async move { pages::serve(&front, stream, head_bytes.freeze(), (client, head), visit).await })
-        }
-        Route::Playlist { .. } | Route::Hls(..) => unreachable!("playlists and HLS are answered before dispatch"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -380,3 +227,5 @@ mod tests {
         assert!(bytes < 1_024, "{bytes} bytes");
     }
 }
+
+//~ HEAD_LIMIT>HEAD_TIMEOUT Opened>ConnectionOutcome Ended>Closed EndedHls>ClosedAfterHls Taken>TakenOver Opening>OpenFuture leave_the_port>yield_to_accept_loop whole>buffer Whole>Complete Gone>Closed guest>permit front>state a_connections_task_stays_small>connection_task_stays_small

@@ -25,14 +25,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{
-    FrontError, auth,
-    connection::{Front, Request},
-    liveness,
-    socket::Socket,
-    source,
-    transport::Transport,
-};
+use super::{FrontError, auth, liveness, request::Request, socket::Socket, source, state::Front, transport::Transport};
 
 /// The longest form: Icecast's own request limit, tripled for percent-encoding.
 const FORM_BYTES_MAX: u64 = 3 * 4_096;
@@ -59,17 +52,17 @@ pub(crate) async fn serve(front: Front, mut request: Request) -> Result<(), Fron
         return request.refuse(&Refuse::Other(400, "not an Icecast source authentication request".into())).await;
     };
     if inlets.is_feed(&login.password) {
-        return request.answer(Verdict::Granted.answer().as_bytes()).await;
+        return request.answer_http1(Verdict::Granted.answer().as_bytes()).await;
     }
     (request.head.headers, request.from) = (headers(&login), SocketAddr::new(login.from, 0));
     let (mount, _works) = (&login.mount, request.guest.work());
     let inlet = match admit(&front, &inlets, &request, &login).await {
         Ok(Some(inlet)) => inlet,
-        Ok(None) => return request.answer(Verdict::Granted.answer().as_bytes()).await,
+        Ok(None) => return request.answer_http1(Verdict::Granted.answer().as_bytes()).await,
         Err(refuse) => {
             front.context().metrics.sources_refused_total.inc();
             tracing::info!(%mount, from = %login.from, "source refused at Icecast: {}", refuse.text());
-            return request.answer(Verdict::Refused.answer().as_bytes()).await;
+            return request.answer_http1(Verdict::Refused.answer().as_bytes()).await;
         }
     };
     let served = async {

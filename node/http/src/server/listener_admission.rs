@@ -12,30 +12,17 @@ use autoradio_placement::{bandwidth::Room, fitness::is_alive};
 use autoradio_runtime::connection_limits::{NoPlace, Share};
 
 use super::{
-    FrontError,
-    connection::{Front, Request},
-    date, playlist,
+    FrontError, date,
+    listener::{Permit, hold::check_audio},
+    playlist,
+    request::Request,
+    state::Front,
 };
 use crate::{
     bandwidth::Reservation,
     context::Context,
     route::{is_never_redirected, redirected_target},
 };
-
-/// The resources that a listener holds while it is connected.
-pub(crate) struct Permit {
-    /// One of `--max-clients`. A listener that is taken over from the previous process stays without one if there is none.
-    _slot: Option<Share>,
-    pub(crate) bandwidth: Reservation,
-}
-
-impl Permit {
-    /// For a listener that is already connected, and so cannot be refused.
-    pub(crate) fn regardless(ctx: &Context, ip: IpAddr, mount: &MountName) -> Self {
-        let (bandwidth, _) = ctx.bandwidth.reserve(&ctx.on_air, &ctx.view.now(), mount);
-        Self { _slot: ctx.listener_places.take(ip).ok(), bandwidth }
-    }
-}
 
 /// Why a listener is not served here.
 pub(crate) enum Rejection {
@@ -172,14 +159,6 @@ fn refusal_for(no_place: NoPlace) -> Refuse {
     })
 }
 
-/// Rejects the listeners of a mount that is starved here.
-pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), Refuse> {
-    if ctx.on_air.isolation().is_starved(mount) {
-        return Err(Refuse::Busy(format!("this node has no majority, and no audio for {mount}; try another node")));
-    }
-    Ok(())
-}
-
 /// Rejects a listener if the mount is starved here, or has reached its limit of listeners in the whole cluster.
 pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) -> Result<(), Refuse> {
     check_audio(ctx, mount)?;
@@ -194,9 +173,4 @@ pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) ->
     Ok(())
 }
 
-/// Whether a source has claimed the mount.
-pub(crate) fn has_source(ctx: &Context, mount: &MountName) -> bool {
-    ctx.raft.with_catalog(|catalog| catalog.origins.contains_key(mount))
-}
-
-//~ regardless>unchecked no_place>reason most>limit heard>report
+//~ no_place>reason most>limit heard>report front>state

@@ -24,8 +24,7 @@ pub(crate) fn watch_source(socket: BorrowedFd<'_>) -> io::Result<()> {
 }
 
 /// Removes `TCP_USER_TIMEOUT` from a listener's connection, because it also closes the connection of a paused player
-/// that keeps
-/// advertising a zero window. The caller must poll [`is_gone`] instead.
+/// that keeps advertising a zero window. The caller must poll [`is_gone`] instead.
 pub(crate) fn allow_pauses(socket: BorrowedFd<'_>) -> io::Result<()> {
     SockRef::from(&socket).set_tcp_user_timeout(None)
 }

@@ -8,11 +8,7 @@ use autoradio_machine::MountName;
 use autoradio_stream::ingest::{Credentials, IngestError, TitleOutcome};
 use autoradio_text::Title;
 
-use super::{
-    FrontError, auth,
-    connection::{Front, Request},
-    date,
-};
+use super::{FrontError, auth, date, request::Request, state::Front};
 use crate::{context::Context, panel::rules::ADMIN};
 
 /// The response for a format without titles. The part before the colon is Icecast's wording.

@@ -1,49 +1,59 @@
 //! The HTTP server: accepts connections, and serves sources, listeners and pages.
 //!
 //! Request heads are parsed by hand, because hyper rejects what real encoders send. Requests for pages are passed to
-//! hyper,
-//! together with the bytes already read.
+//! hyper, together with the bytes already read.
+//!
+//! The modules form layers, from the top:
+//!
+//! 1. `accept`, `tls`, `http2` and `connection` read requests, and `dispatch` calls their handlers.
+//! 2. The handlers: `source`, `metadata`, `plain_stream`, `numbered_stream`, `hls`, `playlist` and others.
+//! 3. `state` and `request`, the two arguments of a handler.
+//! 4. `listener`, `pages` and `transport`, which write responses and know no handler.
 
-pub(crate) mod accept;
-pub(crate) mod accept_batching;
-pub(crate) mod auth;
-pub(crate) mod carry_over;
-pub(crate) mod connection;
-pub(crate) mod error;
-pub(crate) mod http2;
-pub(crate) mod icecast_login;
-pub(crate) mod listener;
-pub(crate) mod listener_admission;
-pub(crate) mod liveness;
-pub(crate) mod metadata;
-pub(crate) mod numbered_stream;
-pub(crate) mod pages;
-pub(crate) mod player;
-pub(crate) mod playlist;
-pub(crate) mod port;
-pub(crate) mod retired_output;
-pub(crate) mod sender;
-pub(crate) mod short_responses;
-pub(crate) mod socket;
-pub(crate) mod source;
-pub(crate) mod tls;
-pub(crate) mod transport;
+mod accept;
+mod accept_batching;
+mod auth;
+mod carry_over;
+mod connection;
+mod dispatch;
+mod error;
+mod hls;
+mod http2;
+mod https_port;
+mod icecast_login;
+mod icecast_redirect;
+mod listener;
+mod listener_admission;
+mod liveness;
+mod metadata;
+mod numbered_stream;
+mod pages;
+mod plain_stream;
+mod player;
+mod playlist;
+mod port;
+mod request;
+mod resume;
+mod retired_output;
+mod sender;
+mod short_responses;
+mod socket;
+mod source;
+mod state;
+mod tls;
+mod transport;
 
 use std::net::SocketAddr;
 
-pub(crate) use error::FrontError;
-
-use crate::redirect;
+use autoradio_icecast::Inlets;
 use autoradio_runtime::date;
 use tokio::net::TcpListener;
 
-use crate::context::Context;
-use crate::handover::Saved;
-use autoradio_icecast::Inlets;
+use crate::{context::Context, handover::Saved, redirect};
+pub(crate) use error::FrontError;
 
 /// Starts the HTTP server on `listeners`. The router `pages` serves the pages. Returns the bound addresses, including
-/// any ports
-/// that the system chose.
+/// any ports that the system chose.
 pub fn start(
     context: &Context,
     listeners: Vec<TcpListener>,
@@ -52,11 +62,10 @@ pub fn start(
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
-    let front = connection::Front::new(context, pages, redirect::Redirects::new(inlets));
-    front.fanout().start(&front);
+    let front = state::Front::new(context, pages, redirect::Redirects::new(inlets));
     let door = accept::door(&context.config.places);
-    carry_over::resume(&front, &door, saved);
-    tls::start(&front, &door);
+    resume::resume(&front, &door, saved);
+    https_port::start(&front, &door);
     for listener in listeners {
         let listener = match listener.into_std() {
             Ok(listener) => listener,

@@ -20,12 +20,12 @@ use tokio::{
 };
 
 use super::{
-    FrontError,
-    connection::{Front, Request},
-    date,
+    FrontError, date,
     listener::hold::{hold_of, is_current, is_heard, is_held},
     listener_admission::admit_numbered,
     playlist,
+    request::Request,
+    state::Front,
 };
 use crate::{bandwidth::SHORT_BURST, context::Context, metrics::Counted};
 
@@ -70,14 +70,14 @@ pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) 
         Ok(permit) => permit,
         Err(rejection) => return rejection.send(request).await,
     };
-    if !is_heard(&front, &mount, &settings, hold_of(ctx, &mount)).await {
+    if !is_heard(ctx, &mount, &settings, hold_of(ctx, &mount)).await {
         return request.refuse(&Refuse::SilentMount).await;
     }
     let catalog = ctx.raft.catalog();
     let (live, _listening) = (ctx.on_air.open(&mount, &catalog), ctx.on_air.listen(&mount, &catalog));
     let is_known = |after: &Position| after.epoch <= highest_epoch(ctx.claims.context(), &live);
     if after.is_some_and(|after| !is_known(&after)) {
-        front.catch_up().await;
+        ctx.claims.context().catch_up().await;
     }
     // No frame will follow an epoch that no reachable node knows. It is from a partition, or from an earlier cluster.
     let after = after.filter(is_known);
@@ -89,11 +89,11 @@ pub(crate) async fn serve(front: Front, mut request: Request, mount: MountName) 
         Err(refuse) => return request.refuse(&refuse).await,
     };
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
-    let mut unsent = head_of_file(&date::now(), CONTENT_TYPE, None, Caching::Never, false);
-    unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()));
     let (_counted, _awaited) = (Counted::new(&ctx.metrics), ctx.handover.stream());
     request.visit = request.visit.listens(&mount, false);
+    let mut unsent = request.start_stream(&head_of_file(&date::now(), CONTENT_TYPE, None, Caching::Never, false))?;
+    unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
     let ordered = async {
         // Ignore moves: the web player plays only the mount that it was set up for.
         while let Order::MoveTo(_) = ctx.on_air.audience().attend(&mount, session.clone()).await {}
@@ -190,4 +190,4 @@ fn put(out: &mut Vec<u8>, piece: &Piece) {
     out.extend_from_slice(&piece.data);
 }
 
-//~ WRITE_EVERY>WRITE_INTERVAL JOIN_EVERY>JOIN_POLL_INTERVAL JOIN_LIMIT_MIN>JOIN_TIMEOUT_MIN WRITE_LIMIT>WRITE_TIMEOUT Head>ChunkHeader piece>chunk put>encode_chunk ordered>kicked _awaited>_handover_token
+//~ WRITE_EVERY>WRITE_INTERVAL JOIN_EVERY>JOIN_POLL_INTERVAL JOIN_LIMIT_MIN>JOIN_TIMEOUT_MIN WRITE_LIMIT>WRITE_TIMEOUT Head>ChunkHeader piece>chunk put>encode_chunk ordered>kicked _awaited>_handover_token front>state

@@ -5,8 +5,7 @@ use autoradio_media::Change;
 use serde::{Deserialize, Serialize};
 
 /// The newest libavformat that is known to follow changes (ffmpeg 7.0). The version in ffmpeg 9.0 does not pass new
-/// Vorbis
-/// codebooks to the decoder, and stops when the sample rate or the channels change.
+/// Vorbis codebooks to the decoder, and stops when the sample rate or the channels change.
 const LAVF_FOLLOWS: u32 = 61;
 /// A request for a range that ends at or before this byte is a probe.
 const PROBE_BYTES_MAX: u64 = 1024;
@@ -24,9 +23,8 @@ pub(crate) struct Player {
     #[serde(default)]
     one_rate: bool,
     /// The request is a probe, and does not count as a listener. Apple's players request two bytes, then open a second
-    /// connection for
-    /// the stream while the first keeps loading. (If the probe gets only its two bytes, phones request no titles the
-    /// second time.)
+    /// connection for the stream while the first keeps loading. (If the probe gets only its two bytes, phones request
+    /// no titles the second time.)
     pub(crate) is_probe: bool,
 }
 
@@ -59,10 +57,8 @@ impl Player {
     }
 
     /// Whether the player needs a single Ogg stream for this codec (`ogg opus …`), unless the URL or the mount decides.
-    /// MPlayer stops
-    /// at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and shows no
-    /// title. VLC drops
-    /// the first second of each FLAC stream.
+    /// MPlayer stops at the second stream of any codec but Vorbis. libavformat passes FLAC's headers to the decoder and
+    /// shows no title. VLC drops the first second of each FLAC stream.
     pub(crate) fn stumbles(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
         let is = |name| head.user_agent().starts_with(name);
         let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));

@@ -3,7 +3,7 @@
 use autoradio_icy::{
     forwarded::Client,
     paths::url_path,
-    response_heads::{Refuse, document, refusal},
+    response_heads::{Refuse, Response, document, refusal},
 };
 use autoradio_machine::{Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
@@ -14,11 +14,7 @@ use autoradio_placement::{
     isolation::nodes_with_audio,
 };
 
-use super::{
-    connection::{Front, Request},
-    date,
-    listener_admission::check_audio,
-};
+use super::{date, listener::hold::check_audio, request::Request, state::Front};
 use crate::{context::Context, route::PlaylistKind};
 
 /// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
@@ -31,7 +27,7 @@ pub(crate) async fn answer(
     mount: &MountName,
     kind: PlaylistKind,
     with_body: bool,
-) -> Vec<u8> {
+) -> Response {
     let Some(settings) = front.mount(mount).await else {
         return refusal(&Refuse::UnknownMount, &date::now(), with_body);
     };
@@ -108,3 +104,5 @@ fn nodes_for(ctx: &Context, view: &ClusterView, mount: &MountName) -> Vec<NodeId
     }
     best_nodes(view, &view.settings.lb_policy, mount, NODES_MAX, fastrand::u64(..))
 }
+
+//~ front>state

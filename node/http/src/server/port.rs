@@ -17,18 +17,15 @@ use tokio::{
 use super::{accept_batching::Batch, socket::unless_blocked};
 
 /// TCP keepalive probes an idle connection after this time, and then at each `KEEP_ALIVE_INTERVAL`. This detects a dead
-/// host while
-/// nothing is written.
+/// host while nothing is written.
 const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
 /// A connection fails when written data stays unacknowledged for this long.
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(30);
 
 /// The kernel's send buffer. About half of it holds audio and the rest is overhead. That is 15 s at 128 kbit/s, and
-/// enough for
-/// 10 Mbit/s to another continent. With autotuning the buffer grows to megabytes per listener, and a listener that
-/// stopped reading
-/// would go unnoticed for minutes.
+/// enough for 10 Mbit/s to another continent. With autotuning the buffer grows to megabytes per listener, and a
+/// listener that stopped reading would go unnoticed for minutes.
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 
 /// The longest accept queue that the system allows (`net.core.somaxconn`). A client that finds the queue full retries

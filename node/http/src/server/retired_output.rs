@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use autoradio_icy::response_heads::SOURCE_OK;
 use tokio::{
-    io::{AsyncWriteExt, copy, sink},
+    io::{copy, sink},
     time::timeout,
 };
 
-use super::{FrontError, connection::Request};
+use super::{FrontError, request::Request};
 use crate::context::Context;
 
 /// How long writing the response may take.
@@ -20,7 +20,7 @@ pub(crate) async fn discard(ctx: &Context, mut request: Request) -> Result<(), F
     if !request.guest.stay() {
         return Ok(());
     }
-    let response = timeout(RESPONSE_TIMEOUT, request.stream.write_all(SOURCE_OK)).await;
+    let response = timeout(RESPONSE_TIMEOUT, request.stream.accept_source(SOURCE_OK)).await;
     response.map_err(|_| FrontError::Slow { what: "sending the response" })??;
     ctx.stop.run_until_cancelled(copy(&mut request.stream, &mut sink())).await.transpose()?;
     Ok(())

@@ -19,7 +19,7 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{FrontError, connection, transport::Transport};
+use super::{FrontError, request::close_with, transport::Transport};
 use crate::context::Context;
 
 /// One in this many reports lists the nodes, if their order has changed. Load reports lag by less than these two
@@ -73,7 +73,7 @@ pub(crate) async fn run(
         release(ctx.claims.context(), mount, epoch);
     }
     // Start with a newline, because the previous report may have been written only in part.
-    connection::answer(&mut stream, &[&b"\n"[..], &Report { refused, ..reports.value() }.line()].concat()).await
+    close_with(&mut stream, &[&b"\n"[..], &Report { refused, ..reports.value() }.line()].concat()).await
 }
 
 /// Sends reports until a write fails. If the sender stops reading, a TCP timeout causes that failure.

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_icy::head::{RequestHead, Version};
+use autoradio_icy::head::RequestHead;
 use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -15,13 +15,8 @@ use tokio::{
 };
 use tokio_util::sync::WaitForCancellationFuture;
 
-use super::{
-    FrontError,
-    connection::{Front, Request},
-    pages, playlist,
-    transport::Transport,
-};
-use crate::{context::Context, redirect, route::Route};
+use super::{FrontError, transport::Transport};
+use crate::context::Context;
 
 /// The maximum number of requests per connection, as in nginx.
 pub(crate) const REQUESTS_MAX: u32 = 1_000;
@@ -32,48 +27,17 @@ const IDLE_LIMIT: Duration = Duration::from_secs(5);
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 /// The most input that is discarded after the last response.
 const READ_OVER_BYTES_MAX: u64 = 64 * 1024;
-/// The header line that every complete response has, and its replacement on a keep-alive connection.
-pub(crate) const CLOSE: &str = "Connection: Close\r\n";
-const KEEP: &str = "Connection: keep-alive\r\n";
-
-/// The response to a request, if its route allows keep-alive.
-pub(crate) async fn answer(front: &Front, request: &Request, route: &Route) -> Result<Option<Vec<u8>>, FrontError> {
-    Ok(match route {
-        Route::Playlist { mount, kind, head_only } => {
-            Some(playlist::answer(front, request, mount, *kind, !head_only).await)
-        }
-        Route::Listen { mount, head_only, passthrough: false } if redirect::applies(front, request) => {
-            redirect::listener(front, mount, *head_only).await
-        }
-        Route::Http if pages::is_health(&request.head) => Some(front.health().answer(front, &request.client).await?),
-        _ => None,
-    })
-}
 
 /// Whether a request has no body.
 pub(crate) fn is_whole(head: &RequestHead) -> bool {
     matches!(head.method.as_str(), "GET" | "HEAD") && !head.is_chunked() && head.content_length().unwrap_or(0) == 0
 }
 
-/// Whether the connection stays open after this request (RFC 9112 §9.3). An HTTP/2 stream carries only one request.
-pub(crate) fn is_kept(ctx: &Context, Request { head, stream, .. }: &Request) -> bool {
-    let is_wanted = head.version == Version::Http11 || head.has_token("connection", "keep-alive");
-    is_wanted
-        && !head.has_token("connection", "close")
-        && is_whole(head)
-        && stream.socket().is_some()
-        && !ctx.handover.closed.is_cancelled()
-}
-
-/// Writes a response with `Connection: keep-alive`.
-pub(crate) async fn write_kept(request: &mut Request, mut answer: Vec<u8>) -> Result<(), FrontError> {
-    if let Some(at) = answer.windows(CLOSE.len()).position(|line| line[0] == b'C' && line == CLOSE.as_bytes()) {
-        answer = [&answer[..at], KEEP.as_bytes(), &answer[at + CLOSE.len()..]].concat();
-    }
-    request.visit.answered_with(&answer, 0);
+/// Writes a response and leaves the connection open.
+pub(crate) async fn write_kept(stream: &mut Transport, response: &[u8]) -> Result<(), FrontError> {
     in_time(async {
-        request.stream.write_all(&answer).await?;
-        request.stream.flush().await
+        stream.write_all(response).await?;
+        stream.flush().await
     })
     .await
 }
@@ -119,8 +83,7 @@ pub(crate) async fn write_last(
         stream.write_all_buf(&mut answer).await?;
         stream.shutdown().await?;
         // Closing with unread input resets the connection, and the client may never see the response. So briefly
-        // discard what a
-        // source sends without waiting, and any remaining TLS records.
+        // discard what a source sends without waiting, and any remaining TLS records.
         if may_send_more || !matches!(stream, Transport::Plain(_)) {
             tokio::io::copy(&mut stream.take(READ_OVER_BYTES_MAX), &mut tokio::io::sink()).await?;
         }
@@ -146,4 +109,4 @@ pub(crate) async fn within<T>(
     }
 }
 
-//~ IDLE_LIMIT>IDLE_TIMEOUT ANSWER_LIMIT>WRITE_TIMEOUT READ_OVER_BYTES_MAX>DISCARD_BYTES_MAX is_whole>has_no_body is_kept>is_keep_alive write_kept>write_keep_alive another_comes>next_request_arrives in_time>with_write_timeout within>with_timeout Idle>IdleTimer
+//~ IDLE_LIMIT>IDLE_TIMEOUT ANSWER_LIMIT>WRITE_TIMEOUT READ_OVER_BYTES_MAX>DISCARD_BYTES_MAX is_whole>has_no_body write_kept>write_keep_alive another_comes>next_request_arrives in_time>with_write_timeout within>with_timeout Idle>IdleTimer

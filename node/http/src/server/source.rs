@@ -15,12 +15,13 @@ use autoradio_stream::{
 };
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
-use tokio::{io::AsyncWriteExt, time::timeout};
+use tokio::time::timeout;
 
 use super::{
-    FrontError, auth, carry_over,
-    connection::{self, Front, Request},
-    date, liveness, sender,
+    FrontError, auth, carry_over, date, liveness,
+    request::{Request, close_with},
+    sender,
+    state::Front,
     transport::Transport,
 };
 use crate::{context::Context, handover::Role};
@@ -54,11 +55,7 @@ pub(crate) async fn serve(front: Front, request: Request, mount: MountName) -> R
         false if head.expects_continue() => SOURCE_CONTINUE,
         false => SOURCE_OK,
     };
-    let written = timeout(RESPONSE_TIMEOUT, async {
-        stream.write_all(response).await?;
-        stream.flush().await
-    })
-    .await;
+    let written = timeout(RESPONSE_TIMEOUT, stream.accept_source(response)).await;
     if !matches!(written, Ok(Ok(()))) {
         publisher.cancel();
         return Err(FrontError::Slow { what: "sending the response" });
@@ -126,7 +123,7 @@ async fn run(
         // This error follows the 200, because encoders send no audio to inspect until they have received that.
         let refuse = Refuse::Other(415, format!("The source is refused: {why}"));
         stopped.finish();
-        return connection::answer(&mut stream, &refusal(&refuse, &date::now(), true)).await;
+        return close_with(&mut stream, &refusal(&refuse, &date::now(), true).to_bytes()).await;
     }
     if stopped.can_hand_over()
         && let Ok(socket) = stream.into_plain()

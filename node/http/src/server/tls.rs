@@ -1,30 +1,20 @@
-//! The HTTPS port. It opens once there is a certificate. After the handshake, a connection is served like any other.
+//! Performs the TLS handshake. The connection is then served like any other.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use autoradio_cluster::{server, tls};
+use autoradio_cluster::tls;
 use autoradio_icy::{
     forwarded::{Client, is_trusted},
     proxy_protocol::{Preamble, preamble},
 };
-use autoradio_runtime::{
-    backoff::Backoff,
-    connection_limits::{ConnectionLimits, Guest},
-    inherited, port_owner,
-};
+use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
 use rustls::ServerConfig;
-use tokio::{
-    io::AsyncReadExt,
-    net::{TcpListener, TcpStream},
-    time::{sleep, timeout},
-};
+use tokio::{io::AsyncReadExt, net::TcpStream, time::timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::{
-    FrontError,
-    accept::accept,
-    connection::{self, Front},
-    http2,
+    FrontError, connection, http2,
+    state::Front,
     transport::{Encrypted, Transport},
 };
 use crate::context::Context;
@@ -33,48 +23,6 @@ use crate::context::Context;
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 /// How long a client waits for a newly started node to load its certificate.
 const CERTIFICATE_LIMIT: Duration = Duration::from_secs(2);
-/// The first and the longest delay before retrying a port that is in use.
-const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-
-/// Serves HTTPS until the node stops. A node without a certificate leaves the port free, for example for a reverse
-/// proxy.
-pub(crate) fn start(front: &Front, door: &ConnectionLimits) {
-    let ctx = front.context();
-    let config = ctx.certificate.server_config();
-    for &address in &ctx.config.https_listen {
-        let given = inherited::tcp_listener(address);
-        let given = given.inspect_err(|error| tracing::warn!(%address, %error, "an inherited socket cannot be used"));
-        let own = (front.clone(), door.clone(), config.clone(), address, given.ok().flatten());
-        ctx.lasting.keep("HTTPS server", own, |(front, door, config, address, listener), stop| {
-            Box::pin(async move {
-                if listener.is_none() {
-                    *listener = stop.run_until_cancelled(bind(front.context(), *address)).await;
-                }
-                let Some(listener) = listener else { return };
-                let port = listener.local_addr().unwrap_or(*address).port();
-                front.context().https_ports.set(*address, Ok(port));
-                accept(front.clone(), door.clone(), listener, Some(config.clone())).await;
-            })
-        });
-    }
-}
-
-async fn bind(ctx: &Context, address: SocketAddr) -> std::net::TcpListener {
-    ctx.certificate.is_there().await;
-    let mut backoff = Backoff::new(RETRY.0, RETRY.1);
-    loop {
-        let reason = match server::bind(address).and_then(TcpListener::into_std) {
-            Ok(listener) => return listener,
-            Err(error) => port_owner::explain(address, error).await,
-        };
-        let problem =
-            format!("cannot listen for HTTPS on {address}: {reason}; free it, or choose another with --https-listen");
-        if ctx.https_ports.set(address, Err(problem.clone())) {
-            tracing::warn!("{problem}");
-        }
-        sleep(backoff.step()).await;
-    }
-}
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
@@ -136,7 +84,7 @@ async fn proxied(stream: &mut TcpStream) -> io::Result<Option<Client>> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncWriteExt;
+    use tokio::{io::AsyncWriteExt, net::TcpListener};
 
     use super::*;
 
@@ -153,4 +101,4 @@ mod tests {
     }
 }
 
-//~ HANDSHAKE_LIMIT>HANDSHAKE_TIMEOUT CERTIFICATE_LIMIT>CERTIFICATE_TIMEOUT door>limiter guest>permit proxied>read_proxy_header piece>buffer given>inherited_socket the_handshake_is_left_whole_with_a_proxys_header_and_without>reading_the_proxy_header_leaves_the_handshake_intact
+//~ HANDSHAKE_LIMIT>HANDSHAKE_TIMEOUT CERTIFICATE_LIMIT>CERTIFICATE_TIMEOUT door>limiter guest>permit proxied>read_proxy_header piece>buffer the_handshake_is_left_whole_with_a_proxys_header_and_without>reading_the_proxy_header_leaves_the_handshake_intact front>state

@@ -1,5 +1,8 @@
 //! The byte stream under a request: TCP, TLS or an HTTP/2 stream.
 
+pub(crate) mod http2_head;
+mod http2_stream;
+
 use std::{
     io,
     os::fd::{AsFd, BorrowedFd},
@@ -7,13 +10,15 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use autoradio_icy::response_heads::Response;
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf},
     net::TcpStream,
 };
 use tokio_rustls::server::TlsStream;
 
-use super::{http2, socket::Socket};
+use super::socket::Socket;
+pub(crate) use http2_stream::Http2Stream;
 
 /// The byte stream under a request. Writes may be buffered until they are flushed.
 pub(crate) enum Transport {
@@ -22,7 +27,7 @@ pub(crate) enum Transport {
     /// A TLS connection.
     Tls(Box<Encrypted>),
     /// One stream of an HTTP/2 connection.
-    Http2(Box<http2::Stream>),
+    Http2(Box<Http2Stream>),
 }
 
 /// A connection with TLS.
@@ -56,6 +61,24 @@ macro_rules! inner {
 }
 
 impl Transport {
+    /// Starts a response, and returns the bytes that the caller must write next. On HTTP/1 that is the whole response.
+    /// On HTTP/2 this sends the head, and only the body remains.
+    pub(crate) fn start_response(&mut self, response: &Response) -> io::Result<Vec<u8>> {
+        let Self::Http2(stream) = self else { return Ok(response.to_bytes()) };
+        stream.send_head(http2_head::response(response)?)?;
+        Ok(response.body.clone())
+    }
+
+    /// Tells a source that it is accepted. HTTP/1 gets the exact bytes `http1`, which encoders depend on. HTTP/2 has
+    /// no upgrades and gets a plain 200.
+    pub(crate) async fn accept_source(&mut self, http1: &[u8]) -> io::Result<()> {
+        if let Self::Http2(stream) = self {
+            return stream.send_head(hyper::Response::new(()));
+        }
+        self.write_all(http1).await?;
+        self.flush().await
+    }
+
     /// The socket, unless other requests share it. Use it for socket options only, not for IO.
     pub(crate) fn socket(&self) -> Option<BorrowedFd<'_>> {
         match self {

@@ -13,7 +13,12 @@ const MAX_LEADING_NEWLINES: usize = 4;
 /// Maximum length of a method. `PROPPATCH` and `SOURCE` fit easily.
 const MAX_METHOD_BYTES: usize = 24;
 
+/// The status and the reason with which a request is rejected.
 type Refused = (u16, &'static str);
+
+const TOO_LONG: Refused = (431, "the request's head is longer than 16 KiB");
+const TOO_MANY_HEADERS: Refused = (431, "the request has more than 64 headers");
+const MALFORMED_HEADER: Refused = (400, "a header line is malformed");
 
 /// Parses a head from the start of a connection's bytes. Cheap enough to call after every read.
 ///
@@ -33,12 +38,42 @@ pub fn parse_head(bytes: &[u8]) -> HeadResult {
 pub fn parse_head_in(bytes: &[u8], charset: Option<&str>) -> HeadResult {
     match read(bytes, charset.and_then(|name| charset::named(name.as_bytes()))) {
         Ok(Some((head, body_offset))) => HeadResult::Head { head, body_offset },
-        Ok(None) if bytes.len() >= MAX_HEAD_BYTES => {
-            HeadResult::Bad { status: 431, reason: "the request's head is longer than 16 KiB" }
-        }
+        Ok(None) if bytes.len() >= MAX_HEAD_BYTES => HeadResult::Bad { status: TOO_LONG.0, reason: TOO_LONG.1 },
         Ok(None) => HeadResult::Incomplete,
         Err((status, reason)) => HeadResult::Bad { status, reason },
     }
+}
+
+/// Builds a head from the parts of an HTTP/2 request, with the checks and limits of [`parse_head_in`]. The version is
+/// HTTP/1.0, because a stream carries one request and has no chunked encoding.
+///
+/// # Errors
+/// The status and the reason with which to reject the request.
+pub fn head_from_parts(
+    method: &str,
+    target: &str,
+    headers: &[(&str, &[u8])],
+    charset: Option<&str>,
+) -> Result<RequestHead, (u16, &'static str)> {
+    check_method_so_far(method.as_bytes())?;
+    check_no_controls(target.as_bytes())?;
+    let is_malformed = |(name, value): &(&str, &[u8])| {
+        name.is_empty() || !name.bytes().all(is_token_byte) || value.iter().any(|b| b.is_ascii_control() && *b != b'\t')
+    };
+    if headers.iter().any(is_malformed) {
+        return Err(MALFORMED_HEADER);
+    }
+    if headers.len() > MAX_HEADERS {
+        return Err(TOO_MANY_HEADERS);
+    }
+    // The limit applies to the length that the head would have in HTTP/1.
+    let header_bytes: usize = headers.iter().map(|(name, value)| name.len() + value.len() + ": \r\n".len()).sum();
+    if method.len() + target.len() + "  HTTP/1.0\r\n\r\n".len() + header_bytes > MAX_HEAD_BYTES {
+        return Err(TOO_LONG);
+    }
+    let line = (method.as_bytes(), target.as_bytes().trim_ascii(), Version::Http10);
+    let headers = headers.iter().map(|(name, value)| (*name, value.trim_ascii()));
+    decode(line, headers, charset.and_then(|name| charset::named(name.as_bytes())))
 }
 
 fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(RequestHead, usize)>, Refused> {
@@ -48,17 +83,26 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
     check_method_so_far(rest)?;
     let Some(line_end) = rest.iter().position(|b| *b == b'\n') else { return Ok(None) };
     let line = rest.get(..line_end).unwrap_or_default();
-    let (method, target, version) = request_line(line.strip_suffix(b"\r").unwrap_or(line))?;
+    let line = request_line(line.strip_suffix(b"\r").unwrap_or(line))?;
     let after_line = rest.get(line_end + 1..).unwrap_or_default();
     let mut room = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let (length, raw) = match httparse::parse_headers(after_line, &mut room) {
         Ok(httparse::Status::Complete(found)) => found,
         Ok(httparse::Status::Partial) => return Ok(None),
-        Err(httparse::Error::TooManyHeaders) => return Err((431, "the request has more than 64 headers")),
-        Err(_) => return Err((400, "a header line is malformed")),
+        Err(httparse::Error::TooManyHeaders) => return Err(TOO_MANY_HEADERS),
+        Err(_) => return Err(MALFORMED_HEADER),
     };
-    let headers: Vec<(String, String)> =
-        raw.iter().map(|h| (h.name.to_ascii_lowercase(), trimmed(to_text(h.value, usual)))).collect();
+    let head = decode(line, raw.iter().map(|header| (header.name, header.value)), usual)?;
+    Ok(Some((head, blank + line_end + 1 + length)))
+}
+
+/// Decodes the target and the headers, and checks that they are consistent.
+fn decode<'a>(
+    (method, target, version): (&[u8], &[u8], Version),
+    headers: impl Iterator<Item = (&'a str, &'a [u8])>,
+    usual: Option<&'static Encoding>,
+) -> Result<RequestHead, Refused> {
+    let headers = headers.map(|(name, value)| (name.to_ascii_lowercase(), trimmed(to_text(value, usual)))).collect();
     let decoded = parse_target(target, usual).map_err(|reason| (400, reason))?;
     let head = RequestHead {
         method: to_text(method, None),
@@ -70,7 +114,14 @@ fn read(bytes: &[u8], usual: Option<&'static Encoding>) -> Result<Option<(Reques
     };
     check_framing(&head)?;
     check_host(&head)?;
-    Ok(Some((head, blank + line_end + 1 + length)))
+    Ok(head)
+}
+
+fn check_no_controls(line: &[u8]) -> Result<(), Refused> {
+    if line.iter().any(u8::is_ascii_control) {
+        return Err((400, "the request line has control characters"));
+    }
+    Ok(())
 }
 
 fn trimmed(text: String) -> String {
@@ -97,9 +148,7 @@ fn is_token_byte(byte: u8) -> bool {
 
 /// Splits `METHOD target VERSION` at the first and last space, so the target may contain spaces.
 fn request_line(line: &[u8]) -> Result<(&[u8], &[u8], Version), Refused> {
-    if line.iter().any(|b| *b < 0x20 || *b == 0x7f) {
-        return Err((400, "the request line has control characters"));
-    }
+    check_no_controls(line)?;
     let malformed = (400, "the request line must be METHOD /path HTTP/1.x");
     let first = line.iter().position(|b| *b == b' ').ok_or(malformed)?;
     let last = line.iter().rposition(|b| *b == b' ').filter(|last| *last > first).ok_or(malformed)?;

@@ -149,4 +149,32 @@ proptest::proptest! {
     }
 }
 
+#[test]
+fn head_from_parts_agrees_with_the_parser() {
+    let long = |bytes: usize| "x".repeat(bytes - "GET /a HTTP/1.0\r\na: \r\n\r\n".len());
+    let (longest, too_long) = (long(MAX_HEAD_BYTES), long(MAX_HEAD_BYTES + 1));
+    for (method, target, headers) in [
+        ("GET", "/caf%C3%A9?song=a+b", vec![("User-Agent", " x\t"), ("ice-name", "Café")]),
+        ("GET", "/a", vec![("a", longest.as_str())]),
+        ("GET", "/a", vec![("a", too_long.as_str())]),
+        ("GET", "/a", vec![("a", "b"); MAX_HEADERS]),
+        ("GET", "/a", vec![("a", "b"); MAX_HEADERS + 1]),
+        ("GET", "/a", vec![("a\"", "b")]),
+        ("GET", "/a", vec![("a", "\0")]),
+        ("GET", "/a%00", vec![]),
+        ("PUT", "/a", vec![("authorization", "a"), ("authorization", "b")]),
+        ("PUT", "/a", vec![("content-length", "x")]),
+        ("A-METHOD-THAT-IS-FAR-TOO-LONG", "/a", vec![]),
+    ] {
+        let lines: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+        let expected = match parse_head(format!("{method} {target} HTTP/1.0\r\n{lines}\r\n").as_bytes()) {
+            HeadResult::Head { head, .. } => Ok(head),
+            HeadResult::Bad { status, reason } => Err((status, reason)),
+            HeadResult::Incomplete => panic!("{method} {target} is incomplete"),
+        };
+        let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
+        assert_eq!(head_from_parts(method, target, &headers, None), expected, "{method} {target}");
+    }
+}
+
 //~ whole>parse_complete room>at_limit a_put_of_ffmpeg_is_read>ffmpeg_put_is_parsed lenient_where_it_does_no_harm>harmless_deviations_are_accepted refused_where_readers_could_disagree>ambiguous_requests_are_rejected accept_is_understood>accept_header_is_matched

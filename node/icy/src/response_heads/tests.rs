@@ -3,8 +3,8 @@ use super::*;
 const DATE: &str = "Tue, 24 Nov 2026 09:00:00 GMT";
 
 /// Converts a response to text with LF line endings, after checking that every line of its head ends in CRLF.
-fn text(bytes: &[u8]) -> String {
-    let text = String::from_utf8(bytes.to_vec()).unwrap();
+fn text(response: &Response) -> String {
+    let text = String::from_utf8(response.to_bytes()).unwrap();
     let (head, body) = text.split_once("\r\n\r\n").unwrap();
     assert_eq!(head.matches('\n').count(), head.matches("\r\n").count());
     format!("{}\n\n{body}", head.replace("\r\n", "\n"))
@@ -104,7 +104,8 @@ fn refusals() {
     .map(|r| {
         let whole = text(&refusal(r, DATE, true));
         let lines = whole.lines().filter(|l| {
-            !NOT_CACHED.contains(*l)
+            !l.is_empty()
+                && !NOT_CACHED.iter().any(|(name, value)| *l == format!("{name}: {value}"))
                 && !["Server", "Date", "Content-", "X-Content-", "Connection"].iter().any(|n| l.starts_with(n))
         });
         lines.collect::<Vec<_>>().join(" | ")
@@ -120,6 +121,21 @@ fn refusals() {
     "##);
     assert!(text(&poke(DATE)).starts_with("HTTP/1.0 400 Bad Request\n"));
     assert!(text(&refusal(&Refuse::UnknownMount, DATE, false)).ends_with("Access-Control-Allow-Origin: *\n\n"));
+}
+
+#[test]
+fn file_heads() {
+    let head = |length, caching, is_private| text(&head_of_file(DATE, "audio/aac", length, caching, is_private));
+    let start =
+        format!("HTTP/1.0 200 OK\nServer: autoradio\nConnection: close\nDate: {DATE}\nContent-Type: audio/aac\n");
+    let sandbox = "Accept-Ranges: none\nX-Content-Type-Options: nosniff\nContent-Security-Policy: sandbox\n";
+    let end = "Access-Control-Allow-Origin: *\n\n";
+    assert_eq!(
+        head(Some(7), Caching::Immutable, true),
+        format!("{start}Content-Length: 7\n{sandbox}Cache-Control: private, max-age=86400, immutable\n{end}")
+    );
+    assert_eq!(head(None, Caching::Briefly, false), format!("{start}{sandbox}Cache-Control: public, max-age=1\n{end}"));
+    assert!(head(None, Caching::Never, false).contains("sandbox\nX-Accel-Buffering: no\nCache-Control: no-cache"));
 }
 
 #[test]

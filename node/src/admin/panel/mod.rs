@@ -6,7 +6,7 @@ mod listeners;
 mod login;
 mod shoutcast;
 
-use autoradio_http::{alias::SHOUTCAST_PAGES, panel::rules::Station};
+use autoradio_http::{panel::rules::Station, route::table::panel_paths};
 use autoradio_icy::{
     forwarded::Client,
     head::RequestHead,
@@ -81,8 +81,7 @@ fn no_source() -> Status {
 
 /// Routes for the admin pages.
 pub(crate) fn panels(context: Context) -> Router {
-    let paths = SHOUTCAST_PAGES.into_iter().chain(["/admin.cgi", "/admin/{command}"]);
-    paths.fold(Router::new(), |router, path| router.route(path, get(serve))).with_state(context)
+    panel_paths().fold(Router::new(), |router, path| router.route(path, get(serve))).with_state(context)
 }
 
 async fn serve(

@@ -15,11 +15,8 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::{ASK_EVERY, Listener, row::Row, table::Table};
-use crate::{
-    context::Context,
-    server::{connection::Front, socket::Socket},
-};
+use super::{ASK_EVERY, Delivery, Listener, row::Row, table::Table};
+use crate::{context::Context, server::socket::Socket};
 
 /// More loops would not fill a network card any better, and each uses a descriptor.
 const LOOPS_MAX: usize = 16;
@@ -41,17 +38,17 @@ pub(crate) struct Entry<'a>(mpsc::Permit<'a, Row>);
 
 impl Fanout {
     /// Starts the loops, once. They run until the node stops.
-    pub(crate) fn start(&self, front: &Front) {
+    pub(crate) fn start(&self, delivery: &Delivery) {
         let start_one = |_| {
-            let table = Table::new(front.clone());
+            let table = Table::new(delivery.clone());
             let table = table.inspect_err(
                 |error| tracing::warn!(%error, "cannot start a listener loop; listeners will use more CPU"),
             );
             let (sender, waiting) = mpsc::channel(WAITING_MAX);
-            let own = (front.clone(), table.ok()?, waiting);
-            front.context().lasting.keep("listener loop", own, |(front, table, waiting), stop| {
+            let own = (delivery.clone(), table.ok()?, waiting);
+            delivery.context().lasting.keep("listener loop", own, |(delivery, table, waiting), stop| {
                 Box::pin(async move {
-                    stop.run_until_cancelled(run(front.context(), table, waiting)).await;
+                    stop.run_until_cancelled(run(delivery.context(), table, waiting)).await;
                 })
             });
             Some(sender)

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
+use autoradio_icy::response_heads::Refuse;
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::fallback;
 use autoradio_stream::{logs::LiveMount, origin::source_timeout};
 use tokio::time::{Instant, timeout};
 
-use crate::{
-    context::Context,
-    server::{connection::Front, listener_admission::has_source},
-};
+use crate::context::Context;
 
 /// New listeners are still admitted for this long after a source has left, because the source may be reconnecting to
 /// another node.
@@ -22,9 +20,21 @@ const HANGS_AFTER: Duration = Duration::from_secs(10);
 const DOUBT_LIMIT: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// Rejects the listeners of a mount that is starved here.
+pub(crate) fn check_audio(ctx: &Context, mount: &MountName) -> Result<(), Refuse> {
+    if ctx.on_air.isolation().is_starved(mount) {
+        return Err(Refuse::Busy(format!("this node has no majority, and no audio for {mount}; try another node")));
+    }
+    Ok(())
+}
+
+/// Whether a source has claimed the mount.
+fn has_source(ctx: &Context, mount: &MountName) -> bool {
+    ctx.raft.with_catalog(|catalog| catalog.origins.contains_key(mount))
+}
+
 /// Whether the mount has audio, or will have audio shortly.
-pub(crate) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
-    let ctx = front.context();
+pub(crate) async fn is_heard(ctx: &Context, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let there = || {
         (has_source(ctx, mount) && !hangs(ctx, mount, settings))
             || !settings.fallback.is_empty()
@@ -36,15 +46,14 @@ pub(crate) async fn is_heard(front: &Front, mount: &MountName, settings: &Mount,
     let is_ours =
         ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
     if !there() || (is_ours && ctx.on_air.get(mount).is_none_or(|live| live.source().is_none())) {
-        front.catch_up().await;
+        ctx.claims.context().catch_up().await;
         return there();
     }
     true
 }
 
 /// Whether the origin reports a stalled source and no frame has arrived here for long. A new listener would hear old
-/// audio, then
-/// nothing, and would not try its next URL. FLAC is exempt, because its silence looks the same.
+/// audio, then nothing, and would not try its next URL. FLAC is exempt, because its silence looks the same.
 fn hangs(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let at_origin = catalog.origins.get(mount).and_then(|claim| {
@@ -65,8 +74,8 @@ pub(crate) async fn until_current(ctx: &Context, live: &LiveMount) {
 }
 
 /// Whether a listener that has waited for `waited` may start in this log. Never if the log is known to lag, or its show
-/// ended
-/// long ago. A log that only might lag is accepted after a short wait, because its source may just be sending nothing.
+/// ended long ago. A log that only might lag is accepted after a short wait, because its source may just be sending
+/// nothing.
 pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> bool {
     if live.is_behind(&ctx.view.now()) {
         return false;

@@ -1,6 +1,5 @@
 //! VLC reconnects automatically when a named stream ends, and feeds the new data to its old decoder. After a format
-//! change it
-//! would stutter forever. So the server rejects that one request, and VLC moves on in its playlist.
+//! change it would stutter forever. So the server rejects that one request, and VLC moves on in its playlist.
 //!
 //! On a fresh start VLC sends two requests, the first without `Icy-MetaData`. On a reconnect it sends one, with that
 //! header.

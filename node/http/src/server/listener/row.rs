@@ -7,8 +7,8 @@ use bytes::Buf;
 use socket2::SockRef;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::{Listener, task};
-use crate::server::{connection::Front, socket::Socket, transport::Transport};
+use super::{Delivery, Listener, task};
+use crate::server::{socket::Socket, transport::Transport};
 
 /// Slices per write. The largest chunk, with a title every 16,000 bytes, needs eleven.
 const PIECES_MAX: usize = 12;
@@ -23,8 +23,7 @@ pub(crate) struct Row {
 
 impl Row {
     /// Sends chunk `number` with one system call. Returns false if the listener needs a task: the socket is full or
-    /// broken, or the
-    /// player cannot follow.
+    /// broken, or the player cannot follow.
     pub(crate) fn send(&mut self, number: u64, chunk: &Chunk) -> bool {
         let progress = &mut self.listener.progress;
         if progress.number >= number {
@@ -52,15 +51,15 @@ impl Row {
     }
 
     /// Moves the listener to a task, which detects and handles the cause.
-    pub(crate) fn into_task(self, front: &Front) {
-        let (Self { socket, listener, request }, own) = (self, front.clone());
+    pub(crate) fn into_task(self, delivery: &Delivery) {
+        let (Self { socket, listener, request }, own) = (self, delivery.clone());
         let served = async move {
             let _request = request;
             let stream = Transport::Plain(Socket::new(socket));
             task::serve(own, stream, listener, false).await
         };
-        let stop = front.context().stop.clone();
-        front.context().tasks.spawn(async move {
+        let stop = delivery.context().stop.clone();
+        delivery.context().tasks.spawn(async move {
             if let Some(Err(error)) = stop.run_until_cancelled(served).await {
                 tracing::debug!(%error, "connection ended");
             }

@@ -12,8 +12,8 @@ use mio::{Events, Interest, Poll, Token, unix::SourceFd};
 use slab::Slab;
 use tokio::task::yield_now;
 
-use super::{Ended, hold::is_held, row::Row};
-use crate::server::{connection::Front, liveness};
+use super::{Delivery, Ended, hold::is_held, row::Row};
+use crate::server::liveness;
 
 /// Rows to process before yielding to other tasks: about a millisecond of work.
 const ROWS_AT_ONCE: usize = 128;
@@ -28,7 +28,7 @@ struct Line {
 
 /// The rows of one loop.
 pub(crate) struct Table {
-    front: Front,
+    delivery: Delivery,
     rows: Slab<Row>,
     lines: BTreeMap<LineId, Line>,
     /// Reports readable sockets by row key. Players send nothing, so a readable socket is usually a closed one.
@@ -39,8 +39,8 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    pub(crate) fn new(front: Front) -> io::Result<Self> {
-        Ok(Self { front, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()?, turns: 0 })
+    pub(crate) fn new(delivery: Delivery) -> io::Result<Self> {
+        Ok(Self { delivery, rows: Slab::new(), lines: BTreeMap::new(), sockets: Poll::new()?, turns: 0 })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -64,7 +64,7 @@ impl Table {
             Next::Chunk(chunk) => return Some((cursor.number(), chunk)),
             Next::Nothing => {
                 let silent = cursor.live().silent_for().unwrap_or_default();
-                is_held(self.front.context(), cursor.live().name(), silent + HOLD_MARGIN)
+                is_held(self.delivery.context(), cursor.live().name(), silent + HOLD_MARGIN)
             }
             Next::Lost => false,
         };
@@ -78,7 +78,7 @@ impl Table {
     async fn keep_where(&mut self, keys: Vec<usize>, mut is_usual: impl FnMut(&mut Row) -> bool) {
         for key in keys {
             if !is_usual(&mut self.rows[key]) {
-                self.remove(key).into_task(&self.front);
+                self.remove(key).into_task(&self.delivery);
             }
             self.turns = (self.turns + 1) % ROWS_AT_ONCE;
             if self.turns == 0 {
@@ -101,7 +101,7 @@ impl Table {
                 return Ok(());
             }
             for event in &events {
-                self.remove(event.token().0).into_task(&self.front);
+                self.remove(event.token().0).into_task(&self.delivery);
             }
             yield_now().await;
         }
@@ -115,7 +115,7 @@ impl Table {
             }
             if self.rows.get(key).is_some_and(|row| liveness::is_gone(&row.socket)) {
                 let row = self.remove(key);
-                Ended::Gone.tell(self.front.context(), &row.listener.mount);
+                Ended::Gone.tell(self.delivery.context(), &row.listener.mount);
             }
         }
     }
@@ -125,13 +125,13 @@ impl Table {
         let (listening, number) = (&row.listener.listening, row.listener.progress.number);
         let (id, key) = (listening.line_id(), self.rows.vacant_key());
         let has_missed = !listening.is_newest(number) || row.has_order();
-        if has_missed || self.front.context().handover.frozen.is_cancelled() {
-            return row.into_task(&self.front);
+        if has_missed || self.delivery.context().handover.frozen.is_cancelled() {
+            return row.into_task(&self.delivery);
         }
         let registry = self.sockets.registry();
         if let Err(error) = registry.register(&mut SourceFd(&row.socket.as_raw_fd()), Token(key), Interest::READABLE) {
             tracing::debug!(%error, "cannot register a listener's socket; the listener keeps its task");
-            return row.into_task(&self.front);
+            return row.into_task(&self.delivery);
         }
         let line = || Line { cursor: listening.cursor(number), keys: BTreeSet::new() };
         self.lines.entry(id).or_insert_with(line).keys.insert(key);

@@ -9,24 +9,25 @@ use tokio::{
 };
 
 use super::{
-    ASK_EVERY, Ended, Listener, Progress,
+    ASK_EVERY, Delivery, Ended, Listener, Progress,
     fanout::Entry,
     hold::{hold_of, is_held},
 };
 use crate::{
     context::Context,
     handover::Role,
-    server::{FrontError, carry_over, connection::Front, liveness, transport::Transport},
+    server::{FrontError, carry_over, liveness, transport::Transport},
 };
 
 /// How long a paused player may read nothing.
 const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
 /// How often to check whether a source that sends nothing still holds the mount.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How often a held listener checks whether its mount is starved. Chunks come more often, so a playing mount never does.
+/// How often a held listener checks whether its mount is starved. Chunks come more often, so a playing mount never
+/// does.
 const STARVED_POLL_EVERY: Duration = Duration::from_secs(2);
-/// A player that closed only its sending side (`printf … | nc`) is served while chunks arrive. A disconnected player looks the same
-/// until a write fails, so a half-closed connection is dropped after this long without a chunk.
+/// A player that closed only its sending side (`printf … | nc`) is served while chunks arrive. A disconnected player
+/// looks the same until a write fails, so a half-closed connection is dropped after this long without a chunk.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(3);
 /// A player sends nothing after its request. A client that sends more than this is disconnected.
 const CHATTER_BYTES_MAX: usize = 16 * 1024;
@@ -37,12 +38,12 @@ const DRAIN_LIMIT: Duration = Duration::from_millis(300);
 /// Serves a listener until it ends or becomes a row. `is_usual` is false for a former row, which then keeps its task
 /// for at least one chunk.
 pub(crate) async fn serve(
-    front: Front,
+    delivery: Delivery,
     mut stream: Transport,
     mut listener: Box<Listener>,
     is_usual: bool,
 ) -> Result<(), FrontError> {
-    let ctx = front.context();
+    let ctx = delivery.context();
     let is_probe = listener.progress.player.is_probe;
     let may_be_row = !is_probe && matches!(stream, Transport::Plain(_));
     let ended = loop {
@@ -52,7 +53,7 @@ pub(crate) async fn serve(
             () = ctx.handover.frozen.cancelled() => return Box::pin(listener.hand_over(ctx, stream)).await,
             Some(order) = async { Some(attendance.as_mut()?.await) } => order,
             () = async { Box::pin(sleep(ASK_EVERY)).await }, if is_probe && !listener.is_transcoder => break Ended::Gone,
-            ran = listener.run(&front, &mut stream, may_be_row, is_usual) => match (ran, stream) {
+            ran = listener.run(&delivery, &mut stream, may_be_row, is_usual) => match (ran, stream) {
                 (Ok(entry), Transport::Plain(socket)) => {
                     attendance.iter_mut().for_each(Attendance::forget_task);
                     listener.attendance = attendance;
@@ -62,7 +63,7 @@ pub(crate) async fn serve(
                 // Record this before the connection closes, because VLC reconnects immediately.
                 (Err(Ended::Other), _stream) => {
                     let session = &listener.progress.session;
-                    front.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
+                    delivery.reconnects().let_go(&listener.mount, session.ip, &session.user_agent, Instant::now());
                     break Ended::Other;
                 }
                 (Err(ended), _) => break ended,
@@ -102,13 +103,13 @@ impl Listener {
     /// every await.
     async fn run<'a>(
         &mut self,
-        front: &'a Front,
+        delivery: &'a Delivery,
         stream: &mut Transport,
         may_be_row: bool,
         mut is_usual: bool,
     ) -> Result<Entry<'a>, Ended> {
         let Self { mount, listening, progress, joined_at, is_transcoder, .. } = self;
-        let (ctx, mut asked_at) = (front.context(), Instant::now());
+        let (ctx, mut asked_at) = (delivery.context(), Instant::now());
         loop {
             write(stream, progress).await?;
             if asked_at.elapsed() >= ASK_EVERY {
@@ -124,7 +125,7 @@ impl Listener {
             if may_be_row
                 && is_usual
                 && listening.is_newest(progress.number)
-                && let Some(entry) = front.fanout().entry()
+                && let Some(entry) = delivery.fanout().entry()
             {
                 return Ok(entry);
             }

@@ -1,4 +1,4 @@
-//! One stream of HTTP/2 that is read and written as a connection of HTTP/1.0.
+//! One HTTP/2 stream. Reading yields the request's body, and writing sends the response's body.
 
 use std::{
     io,
@@ -8,32 +8,41 @@ use std::{
 
 use bytes::Bytes;
 use h2::{RecvStream, SendStream, server::SendResponse};
-use hyper::Request;
+use hyper::{Request, Response, http::request::Parts};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::head;
-
-/// A request and its answer.
-pub(crate) struct Stream {
-    /// The request's head, then the piece of its body that came last.
+/// The bodies of one request and its response.
+pub(crate) struct Http2Stream {
+    /// The unread part of the latest DATA frame.
     unread: Bytes,
-    /// `None` for a request without one: its client is there until it resets the stream, and must not look half closed.
+    /// `None` for a request without a body. Its client is connected until it resets the stream, so reads must not
+    /// report the end of the input before then.
     body: Option<RecvStream>,
     answer: Answer,
 }
 
 enum Answer {
-    /// With what was written of it.
-    Head(SendResponse<Bytes>, Vec<u8>),
+    /// The response's head has not been sent yet.
+    Head(SendResponse<Bytes>),
     Body(SendStream<Bytes>),
     Ended,
 }
 
-impl Stream {
-    pub(crate) fn new(request: Request<RecvStream>, respond: SendResponse<Bytes>) -> Box<Self> {
+impl Http2Stream {
+    /// Splits a request into its stream and its head.
+    pub(crate) fn new(request: Request<RecvStream>, respond: SendResponse<Bytes>) -> (Box<Self>, Box<Parts>) {
         let (parts, body) = request.into_parts();
         let body = (!parts.method.is_safe()).then_some(body);
-        Box::new(Self { unread: head::request(&parts), body, answer: Answer::Head(respond, Vec::new()) })
+        (Box::new(Self { unread: Bytes::new(), body, answer: Answer::Head(respond) }), Box::new(parts))
+    }
+
+    /// Sends the response's head. Call this once, before the first write.
+    pub(crate) fn send_head(&mut self, head: Response<()>) -> io::Result<()> {
+        let Answer::Head(respond) = &mut self.answer else {
+            return Err(io::Error::other("the response's head was already sent"));
+        };
+        self.answer = Answer::Body(respond.send_response(head, false).map_err(io::Error::other)?);
+        Ok(())
     }
 
     fn end(&mut self) -> io::Result<()> {
@@ -44,14 +53,14 @@ impl Stream {
     }
 }
 
-impl Drop for Stream {
-    /// As a connection that is closed: a reset would throw away what is on its way.
+impl Drop for Http2Stream {
+    /// Ends the stream normally, because a reset would discard data in flight.
     fn drop(&mut self) {
         let _gone = self.end();
     }
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for Http2Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         while this.unread.is_empty() {
@@ -59,7 +68,7 @@ impl AsyncRead for Stream {
             let body = match (&mut this.body, &mut this.answer) {
                 (_, Answer::Ended) => return Poll::Ready(Ok(())),
                 (Some(body), _) => body,
-                (None, Answer::Head(respond, _)) => return respond.poll_reset(cx).map(reset),
+                (None, Answer::Head(respond)) => return respond.poll_reset(cx).map(reset),
                 (None, Answer::Body(answer)) => return answer.poll_reset(cx).map(reset),
             };
             let Some(data) = ready!(body.poll_data(cx)) else { return Poll::Ready(Ok(())) };
@@ -71,17 +80,11 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for Http2Stream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match &mut self.answer {
             _ if bytes.is_empty() => Poll::Ready(Ok(0)),
-            Answer::Head(respond, written) => {
-                let before = written.len();
-                written.extend_from_slice(bytes);
-                let Some((response, length)) = head::response(written)? else { return Poll::Ready(Ok(bytes.len())) };
-                self.answer = Answer::Body(respond.send_response(response, false).map_err(io::Error::other)?);
-                Poll::Ready(Ok(length - before))
-            }
+            Answer::Head(_) => Poll::Ready(Err(io::Error::other("the response's head was not sent"))),
             Answer::Body(body) => {
                 body.reserve_capacity(bytes.len());
                 while body.capacity() == 0 {
@@ -96,7 +99,7 @@ impl AsyncWrite for Stream {
         }
     }
 
-    /// The connection's task sends what there is by itself.
+    /// The connection's task sends buffered data without a flush.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
@@ -105,3 +108,5 @@ impl AsyncWrite for Stream {
         Poll::Ready(self.end())
     }
 }
+
+//~ Answer>ResponseState answer>response

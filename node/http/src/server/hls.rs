@@ -20,18 +20,19 @@ use autoradio_text::shell;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
+use super::{
+    FrontError,
+    listener::hold::{check_audio, hold_of, is_heard},
+    listener_admission::{Offer, Rejection, check_mount},
+    request::Request,
+    state::Front,
+};
 use crate::{
     bandwidth::Reservation,
     context::Context,
     hls::{
         is_counted,
         rules::{Resource, household, sound_of, variant_uri},
-    },
-    server::{
-        FrontError,
-        connection::{Front, Request},
-        listener::hold::{hold_of, is_heard},
-        listener_admission::{Offer, Rejection, check_audio, check_mount},
     },
 };
 
@@ -86,7 +87,7 @@ pub(crate) async fn serve(
         Resource::Segment(_) if head.parameter("v").is_none() => Caching::Never,
         Resource::Segment(_) | Resource::Init(_) => Caching::Immutable,
     };
-    let answer =
+    let response =
         head_of_file(&date::now(), content_type, Some(body.len()), caching, head.header("authorization").is_some());
     if head.method == "HEAD" {
         body.clear();
@@ -97,7 +98,7 @@ pub(crate) async fn serve(
         ctx.hls.end_arrival(&mount, household);
     }
     let _at_work = request.guest.work();
-    request.answer_with_body(&answer, &body).await?;
+    request.answer_with_body(&response, &body).await?;
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         ctx.reporter.count_sent(body.len() as u64);
         ctx.hls.fetched(&mount, Fetch { household, segment, ip: ip.to_canonical().to_string(), user_agent });
@@ -117,7 +118,7 @@ async fn admit(
         return Err(Refuse::Other(403, "an operator has disconnected this listener; try again later".into()).into());
     }
     check_audio(ctx, mount)?;
-    if !is_heard(front, mount, settings, hold_of(ctx, mount)).await {
+    if !is_heard(ctx, mount, settings, hold_of(ctx, mount)).await {
         return Err(Refuse::SilentMount.into());
     }
     if ctx.hls.returns(mount, household) {
@@ -205,7 +206,8 @@ async fn listed(
         let (live, listed) = (window.live(), window.listed(&ctx.view.now()));
         check_audio(ctx, live.name())?;
         let is_past = listed.is_behind && asker == Asker::New;
-        // After a partition the playlist starts again with one segment, and a player that is listening needs it at once.
+        // After a partition the playlist starts again with one segment, and a player that is listening needs it at
+        // once.
         let enough = if asker == Asker::New { SEGMENTS_MIN } else { 1 };
         if listed.segments.len() >= enough && !is_past {
             return Ok(listed);
@@ -230,8 +232,7 @@ async fn listed(
 }
 
 /// Finds a segment, and waits for it if it may still arrive, because ffmpeg and mpv skip a segment after a 404. A
-/// segment may
-/// still arrive while the log is being replicated, or if `is_near` accepts the number of the open segment.
+/// segment may still arrive while the log is being replicated, or if `is_near` accepts the number of the open segment.
 async fn held(
     ctx: &Context,
     window: &Window,
@@ -264,4 +265,4 @@ fn not_yet() -> Refuse {
     Refuse::Busy("no recent segment: the mount's source or transcoder is not sending, or this node lags".into())
 }
 
-//~ HOLD_LIMIT>WAIT_TIMEOUT LOOK_EVERY>POLL_INTERVAL Asker>PlayerState asker>player_state household>client_group listed#6>wait_for_playlist held>wait_for_segment has_it>has_init may_come>may_arrive not_yet>no_recent_segment _at_work>_busy is_past>is_stale
+//~ HOLD_LIMIT>WAIT_TIMEOUT LOOK_EVERY>POLL_INTERVAL Asker>PlayerState asker>player_state household>client_group listed#6>wait_for_playlist held>wait_for_segment has_it>has_init may_come>may_arrive not_yet>no_recent_segment _at_work>_busy is_past>is_stale front>state

@@ -1,26 +1,22 @@
 //! HTTP/2. Each stream carries one request and has its own connection permit.
 
-mod head;
-mod stream;
-
 use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
 
 use autoradio_icy::{forwarded::Client, head::MAX_HEAD_BYTES};
 use autoradio_runtime::connection_limits::{ConnectionLimits, Guest};
 
-use crate::hls::rules as hls;
-pub(crate) use stream::Stream;
+use hyper::http::request::Parts;
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
 
 use super::{
-    FrontError,
-    connection::{self, Front},
-    liveness,
-    transport::Transport,
+    FrontError, connection, liveness,
+    state::Front,
+    transport::{Http2Stream, Transport},
 };
+use crate::hls::rules as hls;
 
 /// Concurrent requests per connection: the minimum that RFC 9113 recommends.
 const STREAMS_MAX: u32 = 100;
@@ -70,7 +66,8 @@ pub(crate) async fn serve(
                     if hls::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }
-                    requests.spawn(one(front.clone(), door.clone(), Stream::new(request, respond), client.clone(), guest.clone()));
+                    let stream = Http2Stream::new(request, respond);
+                    requests.spawn(one(front.clone(), door.clone(), stream, client.clone(), guest.clone()));
                 }
                 Some(Ok((_, mut respond))) => respond.send_reset(h2::Reason::REFUSED_STREAM),
             },
@@ -88,7 +85,13 @@ pub(crate) async fn serve(
     ended
 }
 
-async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: Box<Client>, connection: Arc<Guest>) {
+async fn one(
+    front: Front,
+    door: ConnectionLimits,
+    (stream, parts): (Box<Http2Stream>, Box<Parts>),
+    client: Box<Client>,
+    connection: Arc<Guest>,
+) {
     let _request = front.context().handover.request();
     let Ok(guest) = door.enter(Some(client.address.ip())).await.map(Arc::new) else { return };
     // Only a listener or a source protects the connection from eviction.
@@ -100,10 +103,10 @@ async fn one(front: Front, door: ConnectionLimits, stream: Box<Stream>, client: 
         std::future::pending().await
     };
     tokio::select! {
-        () = connection::serve(front, Transport::Http2(stream), client, guest.clone()) => {}
+        () = connection::serve_http2(front, (Transport::Http2(stream), parts), client, guest.clone()) => {}
         () = guest.must_go() => {}
         () = keep_place => {}
     }
 }
 
-//~ IDLE_LIMIT>IDLE_TIMEOUT END_LIMIT>SHUTDOWN_TIMEOUT STAYS_EVERY>PIN_POLL_INTERVAL one>serve_stream door>limiter guest>permit keep_place>protect_connection _place>_busy
+//~ IDLE_LIMIT>IDLE_TIMEOUT END_LIMIT>SHUTDOWN_TIMEOUT STAYS_EVERY>PIN_POLL_INTERVAL one>serve_stream door>limiter guest>permit keep_place>protect_connection _place>_busy front>state

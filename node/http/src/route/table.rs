@@ -1,0 +1,254 @@
+//! The table of all routes on the public HTTP and HTTPS ports.
+//!
+//! Request routing, the daemon's routers and `docs/reference/routes.md` all come from [`ROUTES`]. A test checks the
+//! table against the paths that the state machine reserves.
+
+use autoradio_icecast::rules::LOGIN_PATH;
+
+use super::PlaylistKind;
+
+/// The path of the health check.
+pub const HEALTH_PATH: &str = "/healthz";
+
+/// Paths that are reserved although no route uses them.
+pub const UNUSED_RESERVED_PATHS: [&str; 7] =
+    ["/.well-known", "/api", "/debug", "/favicon.ico", "/readyz", "/robots.txt", "/status.xsl"];
+
+/// One route.
+#[derive(Clone, Copy, Debug)]
+pub struct RouteEntry {
+    /// The HTTP methods.
+    pub methods: &'static [&'static str],
+    /// The paths that the route matches.
+    pub path: PathPattern,
+    /// The code that serves the route.
+    pub handler: Handler,
+    /// Who may call the route. This is for the reference; the handler enforces it.
+    pub access: Access,
+    /// What the route does, in Markdown, for the reference.
+    pub summary: &'static str,
+}
+
+/// The paths that a route matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PathPattern {
+    /// Every path.
+    Any,
+    /// Exactly this path.
+    Exact(&'static str),
+    /// A mount's path followed by this suffix.
+    Mount(&'static str),
+    /// A target with `{parameters}` or a query. [`find`] skips it: the route's [`Handler`] says which code matches it.
+    Template(&'static str),
+}
+
+/// The code that serves a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Handler {
+    /// Receives a source's audio.
+    Source,
+    /// Sends the plain stream.
+    Listen,
+    /// Sends the numbered stream. A request for the plain stream selects it with `after=`.
+    Numbered,
+    /// Sends a playlist of nodes.
+    Playlist(PlaylistKind),
+    /// Sends an HLS playlist or segment. `hls::rules::resource` matches the path.
+    Hls,
+    /// `alias::resolve` rewrites the path to that of another route.
+    Alias,
+    /// Updates a mount's title.
+    Metadata,
+    /// Updates the title if `mode=updinfo`. The daemon's panel router serves the other modes.
+    ShoutcastAdmin,
+    /// A public page of the daemon's panel router. Its path is not reserved, so a mount may have it.
+    ShoutcastPage,
+    /// An admin command of the daemon's panel router, which matches the path.
+    IcecastAdmin,
+    /// Authenticates a source for the local Icecast.
+    IcecastLogin,
+    /// Answers libshout's probe.
+    Poke,
+    /// Answers `OPTIONS`.
+    Options,
+    /// A page of the daemon's status router.
+    Page(Page),
+}
+
+/// A page of the daemon's status router.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Page {
+    /// The status page.
+    Index,
+    /// The web player's script.
+    PlayerScript,
+    /// The embeddable web player.
+    PlayerFrame,
+    /// The cluster's status as JSON.
+    Status,
+    /// The cluster's status in Icecast's JSON format.
+    IcecastStatus,
+    /// The node's metrics.
+    Metrics,
+    /// The health check.
+    Health,
+}
+
+/// Who may call a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// No credentials are needed.
+    Anyone,
+    /// The password of the mount or of one of its DJs.
+    Source,
+    /// The mount's password, or a user who is an operator of the mount.
+    Panel,
+    /// Only the node's own Icecast.
+    LocalIcecast,
+}
+
+const READ: &[&str] = &["GET", "HEAD"];
+
+const fn public(path: PathPattern, handler: Handler, summary: &'static str) -> RouteEntry {
+    RouteEntry { methods: READ, path, handler, access: Access::Anyone, summary }
+}
+
+const fn page(path: &'static str, page: Page, summary: &'static str) -> RouteEntry {
+    public(PathPattern::Exact(path), Handler::Page(page), summary)
+}
+
+const fn admin(path: PathPattern, handler: Handler, access: Access, summary: &'static str) -> RouteEntry {
+    RouteEntry { methods: READ, path, handler, access, summary }
+}
+
+/// All routes. The first match wins, so exact paths come before suffixes, and the plain stream comes after both.
+pub const ROUTES: &[RouteEntry] = {
+    use Handler::{
+        Alias, Hls, IcecastAdmin, Listen, Metadata, Numbered, Playlist, Poke, ShoutcastAdmin, ShoutcastPage,
+    };
+    use PathPattern::{Any, Exact, Mount, Template};
+    &[
+        page("/", Page::Index, "The status page, with the stations and their players."),
+        page("/player.html", Page::PlayerFrame, "The web player, for embedding in a frame."),
+        page("/player.js", Page::PlayerScript, "The web player's script."),
+        page(
+            "/static/player.js",
+            Page::PlayerScript,
+            "The same script. The node's own pages use this path, because an old mount may have the other.",
+        ),
+        page("/status.json", Page::Status, "The cluster's nodes and mounts as JSON."),
+        page("/status-json.xsl", Page::IcecastStatus, "The cluster's totals in Icecast's JSON format."),
+        page("/metrics", Page::Metrics, "The node's metrics in OpenMetrics format."),
+        page(HEALTH_PATH, Page::Health, "200 if the node should get listeners, otherwise 503 with the reason."),
+        public(Exact("/stats"), ShoutcastPage, "SHOUTcast's statistics as XML, or as JSON with `json=1`."),
+        public(Exact("/7.html"), ShoutcastPage, "SHOUTcast's one-line statistics."),
+        public(Exact("/currentsong"), ShoutcastPage, "The current title as text."),
+        admin(
+            Exact("/admin/metadata"),
+            Metadata,
+            Access::Source,
+            "Sets the title: `mode=updinfo&mount=/PATH&song=TITLE`.",
+        ),
+        admin(Exact("/admin/metadata.xsl"), Metadata, Access::Source, "The same as `/admin/metadata`."),
+        admin(
+            Exact("/admin.cgi"),
+            ShoutcastAdmin,
+            Access::Panel,
+            "SHOUTcast's modes `viewxml`, `viewjson`, `kicksrc` and `kickdst`. Mode `updinfo` sets the title and needs a source's password.",
+        ),
+        admin(
+            Template("/admin/{command}"),
+            IcecastAdmin,
+            Access::Panel,
+            "Icecast's commands `stats`, `listmounts`, `listclients`, `killsource`, `killclient`, `moveclients` and `fallbacks`.",
+        ),
+        public(Exact("/admin/!POKE"), Poke, "Always 400. libshout uses this probe to identify the server."),
+        RouteEntry {
+            methods: &["POST"],
+            path: Exact(LOGIN_PATH),
+            handler: Handler::IcecastLogin,
+            access: Access::LocalIcecast,
+            summary: "Authenticates a source that has connected to the node's Icecast.",
+        },
+        public(Mount(".m3u"), Playlist(PlaylistKind::M3u), "An M3U playlist of the best nodes for the mount."),
+        public(Mount(".pls"), Playlist(PlaylistKind::Pls), "The same playlist in PLS format."),
+        public(Mount(".xspf"), Playlist(PlaylistKind::Xspf), "The same playlist in XSPF format."),
+        public(Template("/{mount}.m3u8"), Hls, "The HLS media playlist."),
+        public(Template("/{mount}.hls/variants.m3u8"), Hls, "The HLS playlist of the mount and its variants."),
+        public(
+            Template("/{mount}.hls/{number}.mp3"),
+            Hls,
+            "An HLS segment. Depending on the codec, it ends in `.aac` or `.m4s` instead.",
+        ),
+        public(Template("/{mount}.hls/{checksum}.mp4"), Hls, "The HLS initialization segment."),
+        public(Mount(""), Listen, "The stream. A node may redirect the listener to another node or to an Icecast."),
+        RouteEntry {
+            methods: &["GET"],
+            path: Template("/{mount}?after={position}"),
+            handler: Numbered,
+            access: Access::Anyone,
+            summary: "The numbered stream for the web player, from `EPOCH.SEQUENCE` or from `now`.",
+        },
+        RouteEntry {
+            methods: &["PUT", "SOURCE"],
+            path: Mount(""),
+            handler: Handler::Source,
+            access: Access::Source,
+            summary: "Sends audio to the mount.",
+        },
+        public(Template("/;"), Alias, "The stream of the mount with stream id `sid=` (default 1)."),
+        public(Template("/stream/{sid}"), Alias, "The stream of the mount with this stream id."),
+        public(Template("/listen.pls"), Alias, "The PLS playlist of the mount with stream id `sid=` (default 1)."),
+        public(Template("/listen.m3u"), Alias, "The same playlist in M3U format."),
+        RouteEntry {
+            methods: &["OPTIONS"],
+            path: Any,
+            handler: Handler::Options,
+            access: Access::Anyone,
+            summary: "Lists the allowed methods, and answers CORS preflight requests.",
+        },
+    ]
+};
+
+/// The handler of the first route that matches. Does not check that a mount exists.
+#[must_use]
+pub fn find(method: &str, path: &str) -> Option<Handler> {
+    let matches = |route: &&RouteEntry| match route.path {
+        PathPattern::Any => true,
+        PathPattern::Exact(exact) => path == exact,
+        PathPattern::Mount(suffix) => path.ends_with(suffix),
+        PathPattern::Template(_) => false,
+    };
+    ROUTES.iter().filter(matches).find(|route| route.methods.contains(&method)).map(|route| route.handler)
+}
+
+/// The suffixes of playlists, with their formats.
+pub(super) fn playlist_suffixes() -> impl Iterator<Item = (&'static str, PlaylistKind)> {
+    ROUTES.iter().filter_map(|route| match (route.path, route.handler) {
+        (PathPattern::Mount(suffix), Handler::Playlist(kind)) => Some((suffix, kind)),
+        _ => None,
+    })
+}
+
+/// The paths and pages of the daemon's status router, in axum's syntax.
+pub fn status_pages() -> impl Iterator<Item = (&'static str, Page)> {
+    ROUTES.iter().filter_map(|route| match (route.path, route.handler) {
+        (PathPattern::Exact(path) | PathPattern::Template(path), Handler::Page(page)) => Some((path, page)),
+        _ => None,
+    })
+}
+
+/// The paths of the daemon's panel router, in axum's syntax.
+pub fn panel_paths() -> impl Iterator<Item = &'static str> {
+    ROUTES.iter().filter_map(|route| match (route.path, route.handler) {
+        (
+            PathPattern::Exact(path) | PathPattern::Template(path),
+            Handler::ShoutcastPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
+        ) => Some(path),
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+#[path = "table_tests.rs"]
+mod tests;

@@ -1,0 +1,183 @@
+//! Serves `GET /PATH`: admits a listener of the plain stream, and passes it to the `listener` module for delivery.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use autoradio_icy::{
+    head::RequestHead,
+    response_heads::{ListenerAnswer, METAINT_BYTES, Refuse, Response, listener_head},
+};
+use autoradio_machine::{Mount, MountName};
+use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
+use autoradio_runtime::{connection_limits::Guest, date};
+use autoradio_stream::logs::{Burst, Joined, Listening, LiveMount, Session};
+use tokio::time::Instant;
+
+use super::{
+    FrontError,
+    listener::{
+        Head, Listener, Permit, Progress,
+        hold::{RETURN_LIMIT, awaits_fallback, check_audio, hold_of, is_heard},
+        join_now, task,
+    },
+    listener_admission::admit,
+    liveness,
+    player::Player,
+    request::{Request, Served},
+    state::Front,
+    transport::Transport,
+};
+use crate::{bandwidth::SHORT_BURST, context::Context};
+
+/// A transcoder's burst: enough to detect the codec, and short so that little audio repeats when the transcoder
+/// restarts.
+const TRANSCODER_BURST: Duration = Duration::from_secs(2);
+
+/// Serves a listener until it ends, or becomes a row.
+pub(crate) async fn serve(
+    front: Front,
+    request: Request,
+    mount: MountName,
+    head_only: bool,
+    passthrough: bool,
+) -> Result<(), FrontError> {
+    // Boxed, so that the memory for admission is freed while the listener stays connected.
+    let Some((stream, listener)) = Box::pin(begin(&front, request, &mount, head_only, passthrough)).await? else {
+        return Ok(());
+    };
+    task::serve(front.delivery().clone(), stream, listener, true).await
+}
+
+/// Resumes a listener of the previous process. It is attached to its mount at once. The returned function serves it,
+/// given a connection permit.
+pub(crate) fn resume(
+    front: Front,
+    live: &Arc<LiveMount>,
+    stream: Transport,
+    mut progress: Progress,
+) -> impl FnOnce(Option<Guest>) -> Served + Send + use<> {
+    progress.visit.resume(&front.context().reporter);
+    let mut listening = if progress.player.is_probe { live.listen().as_probe() } else { live.listen() };
+    listening = listening.with_one_chain(progress.player.one_chain);
+    listening.set_way(progress.way);
+    let permit = Permit::regardless(front.context(), progress.session.ip, live.name());
+    let mut listener = Listener::new(front.context(), live.name().clone(), listening, progress, Some(permit));
+    move |guest| {
+        listener.guest = guest.map(Arc::new);
+        Box::pin(task::serve(front.delivery().clone(), stream, listener, true))
+    }
+}
+
+/// Rejects the request, answers `HEAD`, or admits the listener.
+async fn begin(
+    front: &Front,
+    mut request: Request,
+    mount: &MountName,
+    head_only: bool,
+    passthrough: bool,
+) -> Result<Option<(Transport, Box<Listener>)>, FrontError> {
+    let ctx = front.context();
+    let Some(settings) = front.mount(mount).await else {
+        request.refuse(&Refuse::UnknownMount).await?;
+        return Ok(None);
+    };
+    let (agent, wants_titles) = (request.head.user_agent(), request.head.wants_icy_metadata());
+    if front.delivery().reconnects().is_stale(mount, request.from.ip(), agent, wants_titles, Instant::now()) {
+        request.refuse(&Refuse::Other(404, "the stream's format has changed; open the stream again".into())).await?;
+        return Ok(None);
+    }
+    let is_transcoder = ctx.transcoders.is_reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
+    let passthrough = passthrough || request.client.is_proxied;
+    let permit =
+        match (!is_transcoder).then(|| admit(front, &request.client, &settings, mount, passthrough)).transpose() {
+            Ok(permit) => permit,
+            Err(rejection) => return rejection.send(request).await.map(|()| None),
+        };
+    let hold = if is_transcoder { hold_of(ctx, mount) } else { hold_of(ctx, mount).min(RETURN_LIMIT) };
+    if !is_heard(ctx, mount, &settings, hold).await {
+        request.refuse(&Refuse::SilentMount).await?;
+        return Ok(None);
+    }
+    let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
+    let wanted = settings.burst_ms.map_or(Burst::Usual, |ms| Burst::Of(Duration::from_millis(ms.into())));
+    let burst = match &permit {
+        None => Burst::Of(TRANSCODER_BURST),
+        Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
+        Some(_) => Burst::Of(SHORT_BURST),
+    };
+    let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
+    // A stream of unknown codec could be anything, including a playlist whose URLs a transcoder would fetch.
+    let is_known = |joined: &Joined| Container::of_mime(&joined.burst.content_type) != Container::Bytes;
+    let Some(joined) = joined.filter(|joined| !is_transcoder || is_known(joined)) else {
+        request.refuse(&check_audio(ctx, mount).err().unwrap_or(Refuse::SilentMount)).await?;
+        return Ok(None);
+    };
+    let (response, icy) = head_of(ctx, &request, &settings, mount, &joined.burst.content_type);
+    if head_only {
+        request.answer(&response).await?;
+        return Ok(None);
+    }
+    if !request.guest.stay() {
+        return Ok(None);
+    }
+    request.stream.socket().map(liveness::allow_pauses).transpose()?;
+    let session = Session::new(request.from.ip(), request.visit.user_agent());
+    request.visit = request.visit.listens(mount, player.is_probe);
+    let head = Head { bytes: request.start_stream(&response)?, icy };
+    let progress = Progress::new(session, player, listening.way(), head, &joined, request.visit);
+    let mut listener = Listener::new(ctx, mount.clone(), listening, progress, permit);
+    (listener.is_transcoder, listener.guest) = (is_transcoder, Some(request.guest));
+    Ok(Some((request.stream, listener)))
+}
+
+/// Attaches the listener to the mount. Also returns the burst, if it arrives in time.
+async fn join(
+    ctx: &Context,
+    (mount, settings): (&MountName, &Mount),
+    head: &RequestHead,
+    player: &mut Player,
+    burst: Burst,
+    is_transcoder: bool,
+) -> (Listening, Option<Joined>) {
+    let listening = ctx.on_air.listen(mount, &ctx.raft.catalog());
+    let mut listening = if player.is_probe { listening.as_probe() } else { listening };
+    let format = || ctx.on_air.get(mount)?.with_log(Format::of);
+    let codec = || format().map(|format| format.describe()).unwrap_or_default();
+    loop {
+        listening = listening.with_one_chain(player.one_chain);
+        let joined = match join_now(ctx, &mut listening, burst).await {
+            Err(_) if awaits_fallback(ctx, settings, listening.live()) => continue,
+            joined => joined.ok().flatten(),
+        };
+        // The codec is known only after joining. Only Ogg has chains, so the log is not searched for other containers.
+        let is_ogg = joined.as_ref().is_some_and(|it| Container::of_mime(&it.burst.content_type) == Container::Ogg);
+        if !is_ogg || player.one_chain || is_transcoder || !Player::stumbles(head, settings.chain, codec) {
+            return (listening, joined);
+        }
+        player.one_chain = true;
+    }
+}
+
+/// The response head, and the title inserter if the head announces titles.
+fn head_of(
+    ctx: &Context,
+    request: &Request,
+    mount: &Mount,
+    name: &MountName,
+    content_type: &str,
+) -> (Response, Option<Box<IcyInserter>>) {
+    let icy_metadata = Container::of_mime(content_type).takes_icy() && request.head.wants_icy_metadata();
+    let catalog = ctx.raft.catalog();
+    let ice = &mut catalog.origins.get(name).map_or_else(BTreeMap::new, |claim| claim.origin.ice.clone());
+    if mount.title.is_none() && ice.get("name").is_none_or(String::is_empty) {
+        // VLC requests titles only if the stream has a name.
+        ice.insert("name".into(), name.to_string());
+    }
+    let date = date::now();
+    let bitrate_bits_per_s = ctx.on_air.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
+    let response =
+        listener_head(&ListenerAnswer { date: &date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s });
+    let metaint = usize::try_from(METAINT_BYTES).unwrap_or(usize::MAX);
+    (response, icy_metadata.then(|| Box::new(IcyInserter::new(metaint))))
+}
+
+//~ head_of>response_head begin>open_stream guest>connection_permit front>state

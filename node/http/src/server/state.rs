@@ -1,0 +1,83 @@
+//! The state that the handlers of all connections share.
+
+use std::sync::{Arc, Mutex};
+
+use autoradio_machine::{Mount, MountName, NodeId};
+use autoradio_placement::ClusterView;
+use autoradio_runtime::connection_limits::Seldom;
+
+use super::{listener::Delivery, pages::Pages};
+use crate::{
+    context::Context,
+    redirect::{Redirects, recent::SentAway},
+};
+
+/// The state that all connections share. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Front {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    context: Context,
+    pages: Pages,
+    delivery: Delivery,
+    full: Seldom,
+    redirects: Redirects,
+    sent_away: Mutex<SentAway>,
+}
+
+impl Front {
+    pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
+        Self {
+            inner: Arc::new(Inner {
+                context: context.clone(),
+                pages: Pages::new(context, pages),
+                delivery: Delivery::start(context),
+                full: Seldom::default(),
+                redirects,
+                sent_away: Mutex::default(),
+            }),
+        }
+    }
+
+    pub(crate) fn context(&self) -> &Context {
+        &self.inner.context
+    }
+
+    pub(crate) fn pages(&self) -> &Pages {
+        &self.inner.pages
+    }
+
+    /// The state for redirects to Icecast, used when proxying is off.
+    pub(crate) fn redirects(&self) -> &Redirects {
+        &self.inner.redirects
+    }
+
+    /// The loops and tasks that write to listeners.
+    pub(crate) fn delivery(&self) -> &Delivery {
+        &self.inner.delivery
+    }
+
+    /// The view, plus the listeners that were redirected to other nodes and are not in their load reports yet.
+    pub(crate) fn foreseen(&self, view: &Arc<ClusterView>) -> Arc<ClusterView> {
+        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").foreseen(view)
+    }
+
+    /// Records that a listener was redirected to `node`.
+    pub(crate) fn sent_to(&self, view: &ClusterView, node: NodeId, mount: &MountName) {
+        self.inner.sent_away.lock().expect("no thread panics while it holds this lock").note(view, node, mount);
+    }
+
+    /// Throttles the warning that the connection limit is reached.
+    pub(crate) fn full(&self) -> &Seldom {
+        &self.inner.full
+    }
+
+    /// A mount's settings, or `None` if the mount does not exist.
+    pub(crate) async fn mount(&self, name: &MountName) -> Option<Arc<Mount>> {
+        self.context().claims.context().find_mount(name).await
+    }
+}
+
+//~ Front>ServerState full>limit_warning foreseen>projected_view sent_to>record_redirect sent_away>recent_redirects
