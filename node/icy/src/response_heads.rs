@@ -44,8 +44,7 @@ pub struct ListenerAnswer<'a> {
 }
 
 /// Builds the response head for a listener's GET or HEAD request. The status is always 200 and there is no length, even
-/// for
-/// `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
+/// for `Range: bytes=0-`. Icecast does the same, and players expect it of a live stream.
 #[must_use]
 pub fn listener_head(answer: &ListenerAnswer<'_>) -> Response {
     let ListenerAnswer { date, content_type, ice, mount, icy_metadata, bitrate_bits_per_s } = *answer;
@@ -85,8 +84,7 @@ const ANY_ORIGIN: (&str, &str) = ("Access-Control-Allow-Origin", "*");
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
 /// Lets cross-origin scripts read the `icy-*` headers. A script that cannot read `icy-metaint` decodes the metadata as
-/// audio,
-/// which causes clicks.
+/// audio, which causes clicks.
 const SHOWN_TO_SCRIPTS: &str = "icy-br, icy-description, icy-genre, icy-metaint, icy-name, icy-pub, icy-url";
 
 /// A stream's bit rate as announced by its source, or else as measured.
@@ -241,8 +239,7 @@ pub enum Caching {
 
 /// Builds the head of a 200 response that closes the connection. Without `length_bytes`, the body is streamed.
 /// `is_private` keeps the response to a request with credentials out of shared caches, because a proxy in front of the
-/// node may be
-/// checking those credentials.
+/// node may be checking those credentials.
 #[must_use]
 pub fn head_of_file(
     date: &str,

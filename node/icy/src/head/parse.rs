@@ -23,8 +23,7 @@ const MALFORMED_HEADER: Refused = (400, "a header line is malformed");
 /// Parses a head from the start of a connection's bytes. Cheap enough to call after every read.
 ///
 /// Accepts any method, `HTTP/1.0`, `HTTP/1.1` and `ICE/1.0`, bare line feeds, a missing `Host`, and spaces in the
-/// target
-/// (some encoders do not escape titles).
+/// target (some encoders do not escape titles).
 ///
 /// Rejects anything that two parsers could interpret differently: spaces before a colon, bare carriage returns, NUL,
 /// conflicting lengths, a length together with chunked encoding, and duplicate `Host` headers.
