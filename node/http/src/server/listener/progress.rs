@@ -32,7 +32,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(super) fn new(session: Session, player: Player, way: Way, head: Head, joined: &Joined, visit: Visit) -> Self {
+    pub(crate) fn new(session: Session, player: Player, way: Way, head: Head, joined: &Joined, visit: Visit) -> Self {
         let mut progress = Self {
             session: session.into(),
             player,
