@@ -1,8 +1,7 @@
 //! The public HTTP server: source connections, listeners, HLS, playlists, pages and the admin pages that panels read.
 //!
-//! Read [`route::table`] first, which lists every route. [`start`] runs the server with a [`Context`].
+//! Read [`autoradio_icy::route::table`] first, which lists every route. [`start`] runs the server with a [`Context`].
 
-pub mod alias;
 mod bandwidth;
 mod context;
 pub mod handover;
@@ -12,7 +11,6 @@ mod metrics;
 pub mod panel;
 mod peer_service;
 mod redirect;
-pub mod route;
 mod server;
 pub mod status_json;
 

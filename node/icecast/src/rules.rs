@@ -29,7 +29,7 @@ mod relays;
 
 pub use layout::Layout;
 pub use listing::listeners;
-pub use logins::{LOGIN_PATH, LOGIN_USER, Login, Verdict, with_inlets};
+pub use logins::{LOGIN_USER, Login, Verdict, with_inlets};
 pub use relays::relayed;
 
 /// Icecast's own default burst, in bytes.

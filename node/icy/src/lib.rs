@@ -2,6 +2,7 @@
 //!
 //! The HTTP server, relays and `radioctl send` share this crate. Start with [`head::RequestHead`] and [`response_heads`].
 
+pub mod alias;
 pub mod charset;
 pub mod chunked;
 pub mod forwarded;
@@ -12,6 +13,7 @@ pub mod paths;
 pub mod proxy_protocol;
 pub mod response;
 pub mod response_heads;
+pub mod route;
 pub mod sender_messages;
 pub mod target;
 pub mod xml;

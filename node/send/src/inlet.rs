@@ -3,12 +3,12 @@
 
 use std::{io, time::Duration};
 
-use autoradio_http::route::{Route, route_among};
 use autoradio_icy::{
     framing::Framing,
     head::{HeadResult, RequestHead, parse_head},
     response::title_of,
     response_heads::{METADATA_TAKEN, Refuse, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal},
+    route::{Route, route_among},
 };
 use autoradio_media::{
     Piece,

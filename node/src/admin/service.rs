@@ -1,7 +1,8 @@
 //! The calls of the Admin service.
 
 use autoradio_cluster::{caller::Asker, password};
-use autoradio_http::{alias, hls::rules as hls};
+use autoradio_http::hls::rules as hls;
+use autoradio_icy::alias;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
 use autoradio_placement::{ClusterView, fallback, log_holders::Logs, transcode};
 use autoradio_proto::admin::{

@@ -90,7 +90,7 @@ mod tests {
             ("autoradio_process=debug", "autoradio_runtime::child::log", info),
             ("autoradio_policy=debug", "autoradio_placement::balance", debug),
             ("autoradio_policy=debug", "autoradio_http::route", debug),
-            ("autoradio_air::front=debug", "autoradio_http::redirect", debug),
+            ("autoradio_air::front=debug", "autoradio_http::server::hls", debug),
             ("autoradio_air::front=debug", "autoradio_http::handover", info),
             ("autoradio_air::origin=debug", "autoradio_stream::origin::pump", debug),
             ("autoradio_air::fabric::fork=debug", "autoradio_stream::replication::fork", debug),

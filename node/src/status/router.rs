@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_http::{
+use autoradio_http::status_json::{IcecastServer, IcecastStatus, icecast_status_json, status};
+use autoradio_icy::{
+    forwarded::Client,
     route::table::{Page, status_pages},
-    status_json::{IcecastServer, IcecastStatus, icecast_status_json, status},
 };
-use autoradio_icy::forwarded::Client;
 use autoradio_placement::{ClusterView, fitness, isolation};
 use axum::{
     Router,

@@ -72,7 +72,7 @@ const WALLS: [(&str, &[&str]); 25] = [
             "watched",
         ],
     ),
-    ("node/send", &["http", "icy", "machine", "media", "placement", "runtime"]),
+    ("node/send", &["icy", "machine", "media", "placement", "runtime"]),
     ("cli", &["proto", "runtime", "send", "settings", "text", "watched"]),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),

@@ -7,6 +7,7 @@ use autoradio_icy::{
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_in},
     proxy_protocol::{Preamble, preamble},
     response_heads::{Refuse, refusal},
+    route::Route,
 };
 use autoradio_runtime::{connection_limits::Guest, date};
 use bytes::{Buf, BytesMut};
@@ -22,7 +23,6 @@ use super::{
     state::Front,
     transport::{Transport, http2_head},
 };
-use crate::route::Route;
 
 /// How long a client may take to send its head. Encoders on bad links need a few seconds.
 const HEAD_LIMIT: Duration = Duration::from_secs(15);

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use autoradio_icy::{
+    alias,
     head::RequestHead,
     response_heads::{Refuse, Response, options, poke},
+    route::Route,
 };
 use autoradio_runtime::date;
 use bytes::BytesMut;
@@ -16,7 +18,6 @@ use super::{
     retired_output, source,
     state::Front,
 };
-use crate::{alias, route::Route};
 
 /// A request's head as it was received. The daemon's router needs it in this form.
 pub(crate) enum RawHead {

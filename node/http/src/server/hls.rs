@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use autoradio_icy::paths::Resource;
 use autoradio_icy::{
     head::first_chars,
     response_heads::{Caching, Refuse, head_of_file},
@@ -32,7 +33,7 @@ use crate::{
     context::Context,
     hls::{
         is_counted,
-        rules::{Resource, household, sound_of, variant_uri},
+        rules::{household, sound_of, variant_uri},
     },
 };
 

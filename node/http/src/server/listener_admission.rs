@@ -6,6 +6,7 @@ use autoradio_icy::{
     forwarded::Client,
     paths::{STREAM_PREFIX, url_path},
     response_heads::{Refuse, redirect},
+    route::{is_never_redirected, redirected_target},
 };
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::{bandwidth::Room, fitness::is_alive};
@@ -18,11 +19,7 @@ use super::{
     request::Request,
     state::Front,
 };
-use crate::{
-    bandwidth::Reservation,
-    context::Context,
-    route::{is_never_redirected, redirected_target},
-};
+use crate::{bandwidth::Reservation, context::Context};
 
 /// Why a listener is not served here.
 pub(crate) enum Rejection {

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_cluster::view::ViewHandle;
 use autoradio_events::Visit;
-use autoradio_icy::{forwarded::Client, head::RequestHead, response_heads::Response};
+use autoradio_icy::{forwarded::Client, head::RequestHead, response_heads::Response, route::table::HEALTH_PATH};
 use autoradio_runtime::date;
 use axum::{Router, body::to_bytes};
 use bytes::Bytes;
@@ -31,7 +31,7 @@ use tokio::{
 };
 
 use super::{FrontError, transport::Transport};
-use crate::{context::Context, route::table::HEALTH_PATH};
+use crate::context::Context;
 
 /// The time allowed for producing a page and sending it.
 const PAGE_LIMIT: Duration = Duration::from_secs(30);

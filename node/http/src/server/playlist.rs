@@ -4,6 +4,7 @@ use autoradio_icy::{
     forwarded::Client,
     paths::url_path,
     response_heads::{Refuse, Response, document, refusal},
+    route::PlaylistKind,
 };
 use autoradio_machine::{Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
@@ -15,7 +16,7 @@ use autoradio_placement::{
 };
 
 use super::{date, listener::hold::check_audio, request::Request, state::Front};
-use crate::{context::Context, route::PlaylistKind};
+use crate::context::Context;
 
 /// The number of nodes in a playlist: enough to survive two failures, and few enough for hardware radios.
 const NODES_MAX: usize = 4;

@@ -6,13 +6,12 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use autoradio_icy::paths::LOGIN_PATH;
 use autoradio_icy::{head::RequestHead, target::percent_encode};
 use autoradio_machine::{Catalog, MountName};
 
 use super::{Dialect, Doc, IcecastConfig, Layout};
 
-/// The path on the HTTP server to which Icecast sends authentication requests.
-pub const LOGIN_PATH: &str = "/admin/icecast-login";
 /// The user name in Icecast's authentication requests.
 pub const LOGIN_USER: &str = "icecast";
 /// The response header that carries the result for 2.5. Icecast 2.4 has a default header.

@@ -6,10 +6,11 @@ mod listeners;
 mod login;
 mod shoutcast;
 
-use autoradio_http::{panel::rules::Station, route::table::panel_paths};
+use autoradio_http::panel::rules::Station;
 use autoradio_icy::{
     forwarded::Client,
     head::RequestHead,
+    route::table::panel_paths,
     xml::{XML, response},
 };
 use autoradio_machine::MountName;

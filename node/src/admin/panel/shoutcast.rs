@@ -1,7 +1,7 @@
 //! SHOUTcast's status pages and `admin.cgi`. The HTTP server handles the `updinfo` mode itself.
 
-use autoradio_http::{alias, panel::rules::shoutcast};
-use autoradio_icy::xml::XML;
+use autoradio_http::panel::rules::shoutcast;
+use autoradio_icy::{alias, xml::XML};
 use autoradio_machine::MountName;
 use tonic::Status;
 

@@ -1,4 +1,4 @@
-use autoradio_icy::paths::hls_folder_uri;
+use autoradio_icy::paths::{Resource, hls_folder_uri, resource};
 use autoradio_machine::{Catalog, Mount};
 use autoradio_placement::{
     ClusterView,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use autoradio_icy::{
+use crate::{
     head::{HeadResult, parse_head},
     paths::STREAM_PREFIX,
 };
@@ -17,8 +17,8 @@ const INTRODUCTION: &str = "# HTTP routes
 
 Every node serves these routes on its HTTP and HTTPS ports. `/{mount}` stands for a mount's path, such as `/live.mp3`.
 
-This page is generated from `node/http/src/route/table.rs`. To update it, run
-`UPDATE_DOCS=1 cargo test -p autoradio-http reference_page_is_current`.
+This page is generated from `node/icy/src/route/table.rs`. To update it, run
+`UPDATE_DOCS=1 cargo test -p autoradio-icy reference_page_is_current`.
 
 | method | path | who may call it | what it does |
 |---|---|---|---|

@@ -2,12 +2,12 @@
 
 pub mod table;
 
-use autoradio_icy::paths::STREAM_PREFIX;
-use autoradio_icy::{head::RequestHead, paths::encoded_path, target::percent_encode};
+use crate::paths::STREAM_PREFIX;
+use crate::{head::RequestHead, paths::encoded_path, target::percent_encode};
 use autoradio_machine::{MountName, is_built_in_path};
 use autoradio_text::Title;
 
-use crate::hls::rules as hls;
+use crate::paths;
 use table::Handler;
 
 /// The maximum length of a mount name, in bytes. The store enforces the same limit.
@@ -73,7 +73,7 @@ pub enum Route {
     /// The web player requests the numbered stream (`GET` with `after=`).
     Numbered(MountName),
     /// An HLS playlist or segment.
-    Hls(MountName, hls::Resource),
+    Hls(MountName, paths::Resource),
     /// A title update (`mode=updinfo`).
     Metadata {
         /// The mount.

@@ -1,12 +1,12 @@
 //! Alternative URLs of a mount: SHOUTcast-style links, and paths with extra slashes. A mount with the exact path takes
 //! precedence.
 
-use autoradio_icy::head::RequestHead;
+use crate::head::RequestHead;
 use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_text::shell;
 
 use crate::{
-    hls::rules as hls,
+    paths,
     route::{
         Route, route_among,
         table::{self, Handler},
@@ -29,7 +29,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
         return direct;
     }
     let is_read = matches!(head.method.as_str(), "GET" | "HEAD");
-    if let Some((mount, resource)) = hls::resource(&head.path).filter(|_| is_read)
+    if let Some((mount, resource)) = paths::resource(&head.path).filter(|_| is_read)
         && (catalog.mounts.contains_key(&mount) || mount.check_not_reserved().is_ok())
     {
         return Route::Hls(mount, resource);
@@ -97,13 +97,12 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use autoradio_icy::head::{HeadResult, parse_head};
-    use autoradio_placement::example::name;
+    use crate::head::{HeadResult, parse_head};
 
     fn found(mounts: &[(&str, Option<u32>)], target: &str) -> Option<String> {
         let mut catalog = Catalog::default();
         for (mount, sid) in mounts {
-            catalog.mounts.insert(name(mount), Mount { sid: *sid, ..Mount::default() }.into());
+            catalog.mounts.insert(MountName::parse(mount).unwrap(), Mount { sid: *sid, ..Mount::default() }.into());
         }
         let HeadResult::Head { mut head, .. } = parse_head(format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes()) else {
             panic!("{target}")

@@ -1,4 +1,4 @@
-use autoradio_icy::head::{HeadResult, parse_head};
+use crate::head::{HeadResult, parse_head};
 
 use super::*;
 

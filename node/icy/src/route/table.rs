@@ -3,7 +3,7 @@
 //! Request routing, the daemon's routers and `docs/reference/routes.md` all come from [`ROUTES`]. A test checks the
 //! table against the paths that the state machine reserves.
 
-use autoradio_icecast::rules::LOGIN_PATH;
+use crate::paths::LOGIN_PATH;
 
 use super::PlaylistKind;
 
@@ -53,7 +53,7 @@ pub enum Handler {
     Numbered,
     /// Sends a playlist of nodes.
     Playlist(PlaylistKind),
-    /// Sends an HLS playlist or segment. `hls::rules::resource` matches the path.
+    /// Sends an HLS playlist or segment. `paths::resource` matches the path.
     Hls,
     /// `alias::resolve` rewrites the path to that of another route.
     Alias,
